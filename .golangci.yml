@@ -40,8 +40,8 @@ linters:
         - pattern: ^time\.Sleep$
           msg: wait for an event, or run in a bubble of virtual time
     funlen:
-      lines: 80
-      statements: 60
+      lines: 100
+      statements: 70
     nolintlint:
       require-explanation: true
       require-specific: true

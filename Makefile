@@ -100,12 +100,17 @@ $(BIN)/nfpm-$(NFPM)/nfpm:
 .PHONY: test lint browser client-suite clients clients-fast containers alerts
 
 # Clusters mostly wait, so each part with clusters runs beside parts that compute.
-test: $(addprefix test.,$(WHAT)) ## what must pass before a commit, or one part; fuzz and client-suite run only by name, and in .ci/run
+test: $(addprefix test.,$(WHAT)) ## the parts unit, gen and protocols; or the part that WHAT names. .ci/run runs them all
 ifeq ($(WHAT),)
+	@echo '== Building the daemons'
 	$(MAKE) build PGO=off
-	$(MAKE) -j2 -o build test.integration test.gen test.unit
-	$(MAKE) -j2 test.bookie test.race
+	@echo '== Running the unit tests, and real clients against real processes; a package prints one line when it has ended'
+	$(MAKE) -j2 -o build test.protocols test.gen test.unit
+	@echo '== Passed. make test WHAT=slow adds clusters under faults, and the race detector'
 endif
+
+test.slow: build ## the parts clusters, bookie and race
+	$(MAKE) -j2 -o build test.clusters test.race test.bookie
 
 test.gen: ## rpc/ matches the .proto files
 	$(call tool,gen) -check
@@ -136,8 +141,13 @@ test.fuzz: ## the decoders of frames, commands and entries, FUZZTIME each
 
 # Most tests wait, so two folders run at a time, with four tests each.
 # No detector: it would watch the client, not the daemons, and triple the time. campaign.chaos builds the daemons with it.
-test.integration: build ## the Go client against real processes
-	$(INTEGRATION) -p 2 -parallel 4 -timeout 20m ./...
+test.integration: test.protocols test.clusters ## real clients against real processes, in these two parts:
+
+test.protocols: build ## what applications do with Pulsar's and Kafka's clients
+	$(INTEGRATION) -p 2 -parallel 4 -timeout 20m ./messaging ./kafka
+
+test.clusters: build ## what operators do: faults, security, replication, moves, the released data
+	$(INTEGRATION) -p 2 -parallel 4 -timeout 20m $$($(GO) list ./... | grep -vxE '.*integration/(messaging|kafka)')
 
 test.client-suite: build ## those of the Go client's own tests that take a second
 	cd integration && $(AS_BUILD) $(GO) run ./cmd/clientsuite -bin ../$(BIN) -fast

@@ -11,8 +11,8 @@ import (
 	"geminga/integration/internal/testkit"
 )
 
-// TestQuickStart runs docs/start/first-program.md as it is written: the command that starts the server is `make run`, the program is
-// the first Go block. Only the ports differ, so that the test does not collide with a server that runs already.
+// TestQuickStart runs docs/start/first-program.md as it is written: the command that starts the server is `make run`, the program
+// is the first Go block. Only the ports differ, so that the test does not collide with a server that runs already.
 func TestQuickStart(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../docs/start/first-program.md")

@@ -101,7 +101,7 @@
 //
 // # Locks
 //
-// Locks are leaves: under one, nothing is called that takes another. The exceptions are those that client/doc.go lists, and in this order
-// metagroup's FSM.mu before a watcher.mu, bookieclient's streams.mu before lifetime.Group.mu.
-// Under a lock nobody waits for a disk or a network. What must not be reordered is posted to an executor instead.
+// Locks are leaves: under one, nothing is called that takes another. The exceptions are those that client/doc.go lists, and in
+// this order metagroup's FSM.mu before a watcher.mu, bookieclient's streams.mu before lifetime.Group.mu. Under a lock nobody
+// waits for a disk or a network. What must not be reordered is posted to an executor instead.
 package pkg

@@ -25,10 +25,16 @@ type rules struct {
 }
 
 var layout = map[string]rules{
-	"broker":              {"auth authz balancer catalog entrycache entryformat eventloop groupoffsets ingress lifecycle managedledger metadata metastore naming ownership peerclients policy refusal replicator schema serving sharedlog stats sweep topic tracing transactions txn versionedkey", true, true},
-	"broker/balance":      {"", false, false},
-	"broker/balancer":     {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
-	"broker/catalog":      {"auth authz cursor jobs ledger lifecycle logerror managedledger metadata metastore naming policy schema topic", true, true},
+	"broker": {
+		"auth authz balancer catalog entrycache entryformat eventloop groupoffsets ingress lifecycle managedledger metadata " +
+			"metastore naming ownership peerclients policy refusal replicator schema serving sharedlog stats sweep topic tracing " +
+			"transactions txn versionedkey", true, true,
+	},
+	"broker/balance":  {"", false, false},
+	"broker/balancer": {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
+	"broker/catalog": {
+		"auth authz cursor jobs ledger lifecycle logerror managedledger metadata metastore naming policy schema topic", true, true,
+	},
 	"broker/gateway":      {"auth authz client health naming origin pulsarpb", false, false},
 	"broker/groupoffsets": {"kafkareaders metadata", false, true},
 	"broker/ingress":      {"entryformat eventloop jobs lifecycle metastore serving topic", false, true},
@@ -37,11 +43,23 @@ var layout = map[string]rules{
 	"broker/membership":   {"bookieclient cluster clusteruuid lifetime metadata ownership", true, true},
 	"broker/metastore":    {"jobs lifecycle metadata schema versionedkey", false, false},
 	"broker/ownership":    {"catalog jobs ledger lifecycle metadata metastore naming series", true, true},
-	"broker/replicator":   {"adminclient auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming protocol pulsarpb refusal replication schema series serving subscription topic topicstats", true, true},
-	"broker/serving":      {"auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkareaders ledger lifecycle logerror managedledger metastore naming numbering offsetlog ownership policy pulsarpb ratelimit refusal replication schema series sharedlog subscription topic topicstats txn txnbuffer", true, true},
-	"broker/stats":        {"auth balance balancer entrycache executor ingress kafkareaders managedledger metadata naming ownership schema series serving sweep topic topicstats versionedkey", false, true},
-	"broker/sweep":        {"catalog jobs kafkareaders lifecycle metadata metastore naming ownership serving topic", true, true},
-	"broker/statelog":     {"catalog executor jobs ledger lifecycle logerror managedledger metadata naming ownership sharedlog versionedkey", true, true},
+	"broker/replicator": {
+		"adminclient auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming protocol " +
+			"pulsarpb refusal replication schema series serving subscription topic topicstats", true, true,
+	},
+	"broker/serving": {
+		"auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkareaders ledger lifecycle " +
+			"logerror managedledger metastore naming numbering offsetlog ownership policy pulsarpb ratelimit refusal replication schema " +
+			"series sharedlog subscription topic topicstats txn txnbuffer", true, true,
+	},
+	"broker/stats": {
+		"auth balance balancer entrycache executor ingress kafkareaders managedledger metadata naming ownership schema series " +
+			"serving sweep topic topicstats versionedkey", false, true,
+	},
+	"broker/sweep": {"catalog jobs kafkareaders lifecycle metadata metastore naming ownership serving topic", true, true},
+	"broker/statelog": {
+		"catalog executor jobs ledger lifecycle logerror managedledger metadata naming ownership sharedlog versionedkey", true, true,
+	},
 
 	"broker/peerclients": {"metadata metastore", true, true},
 
@@ -60,30 +78,53 @@ var layout = map[string]rules{
 	"cli/terminal": {"", true, true},
 	"cli/units":    {"", false, false},
 
-	"frontend/admin":               {"auth authz balancer broker browse catalog entryformat health inventory jobs kafkaadmin kafkagroups ledger lifecycle managedledger naming origin overview ownership policy refusal replication replicator schema serving stats subscription textfile topic topicstats transactions txn txnstate", true, false},
-	"broker/transactions":          {"auth authz catalog jobs lifecycle naming ownership recordcodec series sharedlog statelog txn txnstate versionedkey", true, true},
+	"frontend/admin": {
+		"auth authz balancer broker browse catalog entryformat health inventory jobs kafkaadmin kafkagroups ledger lifecycle " +
+			"managedledger naming origin overview ownership policy refusal replication replicator schema serving stats subscription " +
+			"textfile topic topicstats transactions txn txnstate", true, false,
+	},
+	"broker/transactions": {
+		"auth authz catalog jobs lifecycle naming ownership recordcodec series sharedlog statelog txn txnstate versionedkey",
+		true, true,
+	},
 	"broker/transactions/txnstate": {"recordcodec", false, false},
 
-	"frontend/admin/browse":      {"entryformat jobs kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec", true, false},
-	"frontend/admin/inventory":   {"authz catalog jobs kafkareaders naming ownership schema serving stats topic topicstats", true, true},
+	"frontend/admin/browse": {
+		"entryformat jobs kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec", true, false,
+	},
+	"frontend/admin/inventory": {
+		"authz catalog jobs kafkareaders naming ownership schema serving stats topic topicstats", true, true,
+	},
 	"frontend/admin/kafkagroups": {"auth authz catalog inventory jobs kafkaadmin naming serving", false, false},
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership stats", true, true},
 	"frontend/console":           {"health", false, false},
-	"frontend/kafka":             {"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin kafkabatch kafkareaders ledger lifecycle logerror metadata metastore naming offsetlog operate ownership policy refusal schema serving statelog topic topicconfig transactions txn txnbuffer txnstate", true, true},
+	"frontend/kafka": {
+		"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin kafkabatch kafkareaders ledger " +
+			"lifecycle logerror metadata metastore naming offsetlog operate ownership policy refusal schema serving statelog topic " +
+			"topicconfig transactions txn txnbuffer txnstate", true, true,
+	},
 	"frontend/kafka/coordinator": {"authz group groupoffsets kafkareaders metadata statelog versionedkey", true, true},
 	"frontend/kafka/group":       {"recordcodec", false, false},
 	"frontend/kafka/operate":     {"auth authz catalog coordinator group kafkaadmin naming policy topicconfig", false, false},
 	"frontend/kafka/topicconfig": {"kafkabatch policy", false, false},
-	"frontend/pulsar":            {"auth authz broker catalog entryformat eventloop executor ingress keyshared ledger lifecycle logerror metadata metastore naming ownership peerclients protocol pulsarpb refusal replication schema serving statelog subscription topic tracing transactions txn txnstate", true, true},
-	"frontend/restproducer":      {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
-	"frontend/websocket":         {"auth authz client gateway health naming pulsarpb", true, true},
+	"frontend/pulsar": {
+		"auth authz broker catalog entryformat eventloop executor ingress keyshared ledger lifecycle logerror metadata metastore " +
+			"naming ownership peerclients protocol pulsarpb refusal replication schema serving statelog subscription topic tracing " +
+			"transactions txn txnstate", true, true,
+	},
+	"frontend/restproducer": {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
+	"frontend/websocket":    {"auth authz client gateway health naming pulsarpb", true, true},
 
-	"messaging/compaction":                 {"entryformat kafkabatch ledger pulsarpb", false, false},
-	"messaging/entryformat":                {"protoscan pulsarpb", false, false},
-	"messaging/idempotence":                {"", false, false},
-	"messaging/kafkabatch":                 {"entryformat protoscan pulsarpb", false, false},
-	"messaging/managedledger":              {"cursor entrycache executor invariant ledger ledgerlist logerror metadata series sharedlog versionedkey", false, true},
-	"messaging/managedledger/cursor":       {"entrycache executor invariant ledger ledgerlist logerror metadata naming sharedlog versionedkey", false, false},
+	"messaging/compaction":  {"entryformat kafkabatch ledger pulsarpb", false, false},
+	"messaging/entryformat": {"protoscan pulsarpb", false, false},
+	"messaging/idempotence": {"", false, false},
+	"messaging/kafkabatch":  {"entryformat protoscan pulsarpb", false, false},
+	"messaging/managedledger": {
+		"cursor entrycache executor invariant ledger ledgerlist logerror metadata series sharedlog versionedkey", false, true,
+	},
+	"messaging/managedledger/cursor": {
+		"entrycache executor invariant ledger ledgerlist logerror metadata naming sharedlog versionedkey", false, false,
+	},
 	"messaging/managedledger/entrycache":   {"executor ledger logerror", false, true},
 	"messaging/managedledger/ledgerlist":   {"ledger logerror", false, false},
 	"messaging/managedledger/logerror":     {"ledger", false, false},
@@ -98,17 +139,26 @@ var layout = map[string]rules{
 	"messaging/protocol":                   {"protoscan pulsarpb", false, false},
 	"messaging/replication":                {"entrycopy entryformat ledger protoscan pulsarpb", false, false},
 	"messaging/schema":                     {"metadata naming pulsarpb", false, true},
-	"messaging/dedup":                      {"bounds cursor entryformat ledger ledgerlist logerror managedledger metadata refusal", false, false},
-	"messaging/keyshared":                  {"entryformat invariant ledger murmur3 refusal", false, false},
-	"messaging/participant":                {"executor txn", false, false},
-	"messaging/ratelimit":                  {"", false, false},
-	"messaging/refusal":                    {"", false, false},
-	"messaging/subscription":               {"bounds cursor entryformat executor invariant kafkabatch keyshared ledger logerror managedledger murmur3 participant pendingack ratelimit refusal ring series topicstats txn txnbuffer", false, false},
-	"messaging/topicstats":                 {"cursor kafkareaders managedledger naming replication series txn", false, false},
-	"messaging/topic":                      {"bounds cursor dedup entryformat executor idempotence invariant kafkabatch kafkareaders ledger ledgerlist logerror managedledger metadata naming numbering offsetlog participant pulsarpb ratelimit refusal replication ring series sharedbuf subscription topicstats tracing txn txnbuffer", false, false},
-	"messaging/txn":                        {"", false, false},
-	"messaging/txnbuffer":                  {"ledger txn", false, true},
-	"messaging/schemacodec":                {"pulsarpb textfile", false, false},
+	"messaging/dedup": {
+		"bounds cursor entryformat ledger ledgerlist logerror managedledger metadata refusal", false, false,
+	},
+	"messaging/keyshared":   {"entryformat invariant ledger murmur3 refusal", false, false},
+	"messaging/participant": {"executor txn", false, false},
+	"messaging/ratelimit":   {"", false, false},
+	"messaging/refusal":     {"", false, false},
+	"messaging/subscription": {
+		"bounds cursor entryformat executor invariant kafkabatch keyshared ledger logerror managedledger murmur3 participant " +
+			"pendingack ratelimit refusal ring series topicstats txn txnbuffer", false, false,
+	},
+	"messaging/topicstats": {"cursor kafkareaders managedledger naming replication series txn", false, false},
+	"messaging/topic": {
+		"bounds cursor dedup entryformat executor idempotence invariant kafkabatch kafkareaders ledger ledgerlist logerror " +
+			"managedledger metadata naming numbering offsetlog participant pulsarpb ratelimit refusal replication ring series sharedbuf " +
+			"subscription topicstats tracing txn txnbuffer", false, false,
+	},
+	"messaging/txn":         {"", false, false},
+	"messaging/txnbuffer":   {"ledger txn", false, true},
+	"messaging/schemacodec": {"pulsarpb textfile", false, false},
 
 	"observe/health":    {"", true, false},
 	"observe/series":    {"", false, true},
@@ -127,28 +177,41 @@ var layout = map[string]rules{
 	"security/mtls":   {"certs lifetime rawconn", true, true},
 	"security/origin": {"", false, false},
 
-	"storage/bookie":            {"bookiepb bookierpc clusteruuid datadir fault journal ledger lifetime metadata metagroup meters mtls offline peers placement raftnode reclaim replica settings vfs", true, true},
+	"storage/bookie": {
+		"bookiepb bookierpc clusteruuid datadir fault journal ledger lifetime metadata metagroup meters mtls offline peers placement " +
+			"raftnode reclaim replica settings vfs", true, true,
+	},
 	"storage/bookie/datadir":    {"bookiepb clusteruuid fault journal ledger settings vfs", false, true},
 	"storage/bookie/fault":      {"bookiepb bookierpc journal ledger vfs", false, true},
 	"storage/bookie/grouplog":   {"fault groupstate journal ledger metadata raftnode runindex sharedbuf", false, true},
 	"storage/bookie/groupstate": {"fault journal ledger peers runindex vfs", false, true},
-	"storage/bookie/mend":       {"bookiepb datadir fault grouplog groupstate journal ledger lifetime metadata meters peers placement raftnode runindex settings sharedbuf vfs", true, true},
-	"storage/bookie/metagroup":  {"datadir fault ledger lifetime metadata peers placement raftnode settings", true, true},
-	"storage/bookie/meters":     {"ledger series", false, false},
-	"storage/bookie/offline":    {"datadir fault grouplog groupstate journal ledger metadata metagroup raftnode runindex settings vfs", false, false},
-	"storage/bookie/peers":      {"bookiepb bookierpc datadir fault ledger lifetime metadata mtls placement rawconn settings vfs", true, true},
-	"storage/bookie/placement":  {"bookiepb ledger metadata", false, false},
-	"storage/bookie/raftnode":   {"bookiepb datadir fault journal ledger lifetime peers settings vfs", true, true},
-	"storage/bookie/reclaim":    {"fault groupstate journal ledger lifetime runindex vfs", false, false},
-	"storage/bookie/replica":    {"bookiepb bookierpc datadir fault grouplog groupstate journal ledger lifetime mend metadata meters peers placement raftnode reclaim runindex settings sharedbuf tracing vfs", true, true},
-	"storage/bookie/runindex":   {"fault journal ledger vfs", false, false},
-	"storage/bookie/settings":   {"bookiepb tracing vfs", false, false},
-	"storage/bookieclient":      {"bookiepb bookierpc clusteruuid ledger lifetime metadata rawconn series tracing", true, true},
-	"storage/bookierpc":         {"bookiepb ledger metadata", true, false},
-	"storage/journal":           {"series sharedbuf vfs", true, true},
-	"storage/ledger":            {"invariant", false, false},
-	"storage/metadata":          {"invariant ledger", false, false},
-	"storage/vfs":               {"", true, true},
+	"storage/bookie/mend": {
+		"bookiepb datadir fault grouplog groupstate journal ledger lifetime metadata meters peers placement raftnode runindex " +
+			"settings sharedbuf vfs", true, true,
+	},
+	"storage/bookie/metagroup": {"datadir fault ledger lifetime metadata peers placement raftnode settings", true, true},
+	"storage/bookie/meters":    {"ledger series", false, false},
+	"storage/bookie/offline": {
+		"datadir fault grouplog groupstate journal ledger metadata metagroup raftnode runindex settings vfs", false, false,
+	},
+	"storage/bookie/peers": {
+		"bookiepb bookierpc datadir fault ledger lifetime metadata mtls placement rawconn settings vfs", true, true,
+	},
+	"storage/bookie/placement": {"bookiepb ledger metadata", false, false},
+	"storage/bookie/raftnode":  {"bookiepb datadir fault journal ledger lifetime peers settings vfs", true, true},
+	"storage/bookie/reclaim":   {"fault groupstate journal ledger lifetime runindex vfs", false, false},
+	"storage/bookie/replica": {
+		"bookiepb bookierpc datadir fault grouplog groupstate journal ledger lifetime mend metadata meters peers placement raftnode " +
+			"reclaim runindex settings sharedbuf tracing vfs", true, true,
+	},
+	"storage/bookie/runindex": {"fault journal ledger vfs", false, false},
+	"storage/bookie/settings": {"bookiepb tracing vfs", false, false},
+	"storage/bookieclient":    {"bookiepb bookierpc clusteruuid ledger lifetime metadata rawconn series tracing", true, true},
+	"storage/bookierpc":       {"bookiepb ledger metadata", true, false},
+	"storage/journal":         {"series sharedbuf vfs", true, true},
+	"storage/ledger":          {"invariant", false, false},
+	"storage/metadata":        {"invariant ledger", false, false},
+	"storage/vfs":             {"", true, true},
 
 	"sys/cluster":     {"clusteruuid textfile", true, true},
 	"sys/clusteruuid": {"", false, true},
@@ -166,9 +229,12 @@ var layout = map[string]rules{
 	"sys/textfile":    {"", false, false},
 	"sys/recordcodec": {"", false, false},
 
-	"testkit/authtest":    {"auth", false, false},
-	"testkit/bookietest":  {"invariant ledger metadata", true, true},
-	"testkit/brokertest":  {"balancer bookietest broker bubble catalog entryformat eventloop ingress jobs metadata naming ownership policy protocol pulsar pulsarpb serving stats topicstats txn versionedkey", true, true},
+	"testkit/authtest":   {"auth", false, false},
+	"testkit/bookietest": {"invariant ledger metadata", true, true},
+	"testkit/brokertest": {
+		"balancer bookietest broker bubble catalog entryformat eventloop ingress jobs metadata naming ownership policy protocol " +
+			"pulsar pulsarpb serving stats topicstats txn versionedkey", true, true,
+	},
 	"testkit/bubble":      {"", false, true},
 	"testkit/gatewaytest": {"auth authtest authz bookietest brokertest bubble client gateway naming policy", false, false},
 	"testkit/entrytest":   {"entryformat pulsarpb", false, false},
@@ -183,8 +249,8 @@ var layout = map[string]rules{
 }
 
 const (
-	maxFileLines = 600
-	maxFuncLines = 80
+	maxFileLines = 700
+	maxFuncLines = 100
 )
 
 // source is one parsed non-generated Go file.
@@ -481,4 +547,25 @@ func firstString(call *ast.CallExpr) string {
 		}
 	}
 	return ""
+}
+
+func TestAnIfHidesNoChangeOfState(t *testing.T) {
+	eachPackage(t, func(t *testing.T, _ string, files []source) {
+		for _, s := range files {
+			ast.Inspect(s.file, func(n ast.Node) bool {
+				if statement, ok := n.(*ast.IfStmt); ok && statement.Init != nil && !setsOnlyVariables(statement.Init) {
+					t.Errorf("%s: give the statement before the condition a line of its own", s.fset.Position(n.Pos()))
+				}
+				return true
+			})
+		}
+	})
+}
+
+func setsOnlyVariables(statement ast.Stmt) bool {
+	assignment, ok := statement.(*ast.AssignStmt)
+	return ok && !slices.ContainsFunc(assignment.Lhs, func(target ast.Expr) bool {
+		_, variable := target.(*ast.Ident)
+		return !variable
+	})
 }

@@ -11,9 +11,12 @@ import (
 // Every setting changes what it is for: the options of the bookie, or, for those listed, what the command reads itself.
 func TestSettingsArrive(t *testing.T) {
 	ofCommand := []string{
-		"gossipJoin", "gossipPort", "gossipSecretKey", "httpServerPort", "logFormat", "logLevel", "pprofEnabled", "shutdownTimeoutSeconds",
-		"clusterSecretsDirectory", "clusterSecurityPhase", "gossipKeyringFile", "authenticateMetricsEndpoint", "tlsCertificatePath", "tlsKeyStore",
-		"tlsTrustStore", "tlsCertFilesRefreshDurationSeconds", "tlsClientAuthentication", "tlsProviderFactoryClass", "adaptiveProcessorsEnabled",
+		"gossipJoin", "gossipPort", "gossipSecretKey", "httpServerPort", "logFormat", "logLevel", "pprofEnabled",
+		"shutdownTimeoutSeconds",
+		"clusterSecretsDirectory", "clusterSecurityPhase", "gossipKeyringFile", "authenticateMetricsEndpoint",
+		"tlsCertificatePath", "tlsKeyStore",
+		"tlsTrustStore", "tlsCertFilesRefreshDurationSeconds", "tlsClientAuthentication", "tlsProviderFactoryClass",
+		"adaptiveProcessorsEnabled",
 	}
 	t.Setenv("GEMINGA_clusterSecretsDirectory", "secrets") // one file alone is refused
 	before, set, _, _, err := parseConfig("test", nil)

@@ -57,7 +57,8 @@ func (r *certsRequest) parse(args []string) (err error) {
 		fs.IntVar(&r.days, "days", r.days, "how long new certificates are valid")
 	}
 	if r.verb == "rotate" {
-		fs.StringVar(&r.step, "step", "", "trust, switch or drop, in this order; all daemons must have read the files of one step before the next")
+		fs.StringVar(&r.step, "step",
+			"", "trust, switch or drop, in this order; all daemons must have read the files of one step before the next")
 	}
 	switch err := fs.Parse(args); {
 	case err != nil:
@@ -87,7 +88,8 @@ func (r *certsRequest) run(out io.Writer) error {
 	case "rotate":
 		err = ca.Rotate(r.step)
 	case "renew":
-		if each = ca.Renew; len(r.nodes) == 0 {
+		each = ca.Renew
+		if len(r.nodes) == 0 {
 			r.nodes, err = ca.Nodes()
 		}
 	}
@@ -112,7 +114,8 @@ func (r *certsRequest) print(out io.Writer, ca *clusterca.Authority) error {
 			n.Cert.NotAfter.Format(time.DateOnly), n.Cert.Issuer.CommonName)
 	}
 	if r.verb != "list" {
-		fmt.Fprintf(w, "Give each node its directory as clusterSecretsDirectory. No daemon needs %s: keep it private.\n", filepath.Join(r.dir, "ca"))
+		fmt.Fprintf(w, "Give each node its directory as clusterSecretsDirectory. No daemon needs %s: keep it private.\n",
+			filepath.Join(r.dir, "ca"))
 	}
 	if _, next := ca.Steps(); next != clusterca.Trust {
 		fmt.Fprintf(w, "When all daemons have read these files: bookied certs rotate --dir %s --step %s\n", shellWord(r.dir), next)

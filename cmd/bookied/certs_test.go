@@ -42,11 +42,14 @@ func TestCertsOverwriteNothing(t *testing.T) {
 	os.WriteFile(filepath.Join(dir, "mine/tls.key"), []byte("mine"), 0o600)
 	before := secretsIn(t, dir)
 	for command, failure := range map[string]string{
-		"create a=*.example.test broker": "", "list": "", "create a=127.0.0.2": "certs renew", "create ../b": "cannot name", "create ca": "cannot name",
-		"create b=host:3181": "neither a host", "create mine": "cannot be replaced", "renew b": "no such file", "renew --days 0": "--days",
+		"create a=*.example.test broker": "", "list": "", "create a=127.0.0.2": "certs renew", "create ../b": "cannot name",
+		"create ca":          "cannot name",
+		"create b=host:3181": "neither a host", "create mine": "cannot be replaced", "renew b": "no such file",
+		"renew --days 0":       "--days",
 		"rotate --step switch": `next step is "trust"`,
 	} {
-		if certsIn(t, dir, command, failure); !maps.Equal(before, secretsIn(t, dir)) {
+		certsIn(t, dir, command, failure)
+		if !maps.Equal(before, secretsIn(t, dir)) {
 			t.Fatalf("%s has changed files", command)
 		}
 	}

@@ -53,7 +53,8 @@ func (c *config) register() *settings.Set {
 	s.Foreign(settings.ParseForeign(bookkeeperSettings))
 	ports := settings.Range{Min: 0, Max: 65535}
 	s.String(&c.bind, "bindAddress", "0.0.0.0", "address on which all ports listen")
-	s.String(&c.advertised, "advertisedAddress", "", "host that others dial; empty: bindAddress, or the name of this machine when that is 0.0.0.0")
+	s.String(&c.advertised, "advertisedAddress", "",
+		"host that others dial; empty: bindAddress, or the name of this machine when that is 0.0.0.0")
 	s.Int(&c.port, "bookiePort", 3181, ports, "port of brokers and other bookies (gRPC)")
 	s.Int(&c.httpPort, "httpServerPort", 8000, ports, "port of /healthz, /readyz, /status, /metrics")
 	s.Int(&c.gossip, "gossipPort", 7946, ports, "port of the membership gossip, TCP and UDP")
@@ -61,21 +62,32 @@ func (c *config) register() *settings.Set {
 	s.String(&c.gossipKey, "gossipSecretKey", "", "16, 24 or 32 characters that encrypt the gossip; the same everywhere").Secret()
 	c.links.register(s)
 	s.Bool(&c.pprof, "pprofEnabled", false, "serve /debug/pprof on the HTTP port")
-	s.Func("journalSyncData", "true", "answer after the journal is on disk; false loses acknowledged entries on power loss", settings.Inverted(&c.noSync))
-	s.Func("journalDirectIO", "true", "write the journal past the page cache (O_DIRECT) where the file system can; false: through it, which costs more CPU and keeps what was written lately in memory for readers. Without journalSyncData always false", settings.Inverted(&c.buffered))
+	s.Func("journalSyncData", "true", "answer after the journal is on disk; false loses acknowledged entries on power loss",
+		settings.Inverted(&c.noSync))
+	s.Func("journalDirectIO", "true", "write the journal past the page cache (O_DIRECT) where the file system can; false: through "+
+		"it, which costs more CPU and keeps what was written lately in memory for readers. Without journalSyncData always false",
+		settings.Inverted(&c.buffered))
 	s.String(&c.journalDir, "journalDirectory", "", "directory of the journal; empty: <data>/journal")
 	s.Int(&c.segmentMB, "journalMaxSizeMB", 128, settings.Range{Min: 1, Max: 2048}, "size of a journal segment in MiB").In("MiB")
 	c.processors.Register(s)
-	s.DurationOrNone(&c.groupWait, "journalMaxGroupWaitMSec", 0, time.Millisecond, "milliseconds that a write waits for others to share its sync; 0: for those only that came during the one before")
-	s.Duration(&c.writeTimeout, "journalWriteTimeoutSeconds", 4, time.Second, "seconds after which a hung write or sync fails the bookie, if others can take over; with an election, a hung disk then costs less than 10 s")
-	s.Int(&c.scrub, "scrubBytesPerSecond", 4<<20, settings.Range{Min: 0, Max: 1 << 40}, "how fast journal and indexes are read in the background to find damage, in bytes a second; 0: not at all, and replicas do not compare their states").In("bytes per second")
+	s.DurationOrNone(&c.groupWait, "journalMaxGroupWaitMSec", 0, time.Millisecond,
+		"milliseconds that a write waits for others to share its sync; 0: for those only that came during the one before")
+	s.Duration(&c.writeTimeout, "journalWriteTimeoutSeconds", 4, time.Second, "seconds after which a hung write or sync fails the "+
+		"bookie, if others can take over; with an election, a hung disk then costs less than 10 s")
+	s.Int(&c.scrub, "scrubBytesPerSecond", 4<<20, settings.Range{Min: 0, Max: 1 << 40}, "how fast journal and indexes are read in "+
+		"the background to find damage, in bytes a second; 0: not at all, and replicas do not compare their states").
+		In("bytes per second")
 	c.space.register(s)
-	s.Int(&c.groups, "ledgerGroupsPerBookie", 1, settings.Range{Min: 1, Max: 64}, "ledger groups that prefer this bookie as leader").In("groups")
-	s.Int(&c.replicas, "ledgerGroupReplicas", 3, settings.Range{Min: 1, Max: 7}, "replicas of a ledger group, as far as there are bookies; one that has fewer gets more when bookies join, one that has more keeps them").In("replicas")
+	s.Int(&c.groups, "ledgerGroupsPerBookie", 1, settings.Range{Min: 1, Max: 64},
+		"ledger groups that prefer this bookie as leader").In("groups")
+	s.Int(&c.replicas, "ledgerGroupReplicas", 3, settings.Range{Min: 1, Max: 7}, "replicas of a ledger group, as far as there are "+
+		"bookies; one that has fewer gets more when bookies join, one that has more keeps them").In("replicas")
 	c.placement.register(s)
-	s.Duration(&c.metadataElection, "metadataElectionTimeoutMillis", 1000, time.Millisecond, "silence of the metadata leader after which another is elected; raise it on starved machines")
+	s.Duration(&c.metadataElection, "metadataElectionTimeoutMillis", 1000, time.Millisecond,
+		"silence of the metadata leader after which another is elected; raise it on starved machines")
 	s.Duration(&c.groupElection, "ledgerGroupElectionTimeoutMillis", 1500, time.Millisecond,
-		"the same for a ledger group's preferred leader; the other replicas wait twice as long. Topics do not wait for it: they go on in another group")
+		"the same for a ledger group's preferred leader; the other replicas wait twice as long. Topics do not wait for it: they go "+
+			"on in another group")
 	s.DurationOrNone(&c.refused, "refusedConnectionElectionMillis", 200, time.Millisecond,
 		"a leader whose port has refused connections for so long is taken for dead, without waiting for the timeouts above; 0: never")
 	s.Duration(&c.shutdown, "shutdownTimeoutSeconds", 8, time.Second, "seconds that a clean shutdown may take")

@@ -22,7 +22,8 @@ func (c *spaceConfig) register(s *settings.Set) {
 		"MiB of a group's log that stay behind a snapshot, for replicas that lag a little").In("MiB")
 	s.Int(&c.backfill, "backfillBytesPerSecond", 512<<20, rates,
 		"how fast a replica fetches the entries that it lacks from others, for each group, in bytes a second").In("bytes per second")
-	s.Duration(&c.wait, "gcWaitTime", 60000, time.Millisecond, "milliseconds between two looks whether deleted ledgers have left space to be given back")
+	s.Duration(&c.wait, "gcWaitTime", 60000, time.Millisecond,
+		"milliseconds between two looks whether deleted ledgers have left space to be given back")
 	s.Int(&c.copying, "compactionRateByBytes", 32<<20, rates,
 		"how fast what is left in sparse segments of the journal is copied, in bytes a second").In("bytes per second")
 }

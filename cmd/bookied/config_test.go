@@ -50,7 +50,8 @@ func TestDurations(t *testing.T) {
 func TestConfigRefusesNonsense(t *testing.T) {
 	for _, args := range [][]string{
 		{"--set", "metadataElectionTimeoutMillis=1"}, {"--set", "ledgerGroupElectionTimeoutMillis=1"},
-		{"--set", "ledgerGroupElectionTimeoutMillis=4000000000000"}, {"--set", "advertisedAddress=0.0.0.0"}, {"--set", "advertisedAddress=::"},
+		{"--set", "ledgerGroupElectionTimeoutMillis=4000000000000"}, {"--set", "advertisedAddress=0.0.0.0"},
+		{"--set", "advertisedAddress=::"},
 		{"--set", "advertisedAddress=10.0.0.1:3181"}, {"--set", "advertisedAddress=[::1]"},
 		{"--set", "logLevel=loud"}, {"--set", "bookiePort=1", "journalDirectory=/journal"},
 	} {

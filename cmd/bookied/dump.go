@@ -43,7 +43,9 @@ func (t offlineTool) dump(ctx context.Context, args []string) error {
 	})
 }
 
-func (t offlineTool) dumpRange(ctx context.Context, d *offline.Dir, want offline.DumpRange, show func(*offline.DumpedEntry) error) error {
+func (t offlineTool) dumpRange(
+	ctx context.Context, d *offline.Dir, want offline.DumpRange, show func(*offline.DumpedEntry) error,
+) error {
 	damage := false
 	l, err := d.Dump(ctx, want, func(e *offline.DumpedEntry) error {
 		damage = damage || e.Err != nil

@@ -20,7 +20,8 @@ import (
 type firstStartFlags struct{ id, clusterID, members string }
 
 func (f *firstStartFlags) register(fs *flag.FlagSet) {
-	fs.StringVar(&f.id, "id", "", "with --cluster-id and --members, as for init: prepare an empty directory at the first start. A prepared one keeps its id")
+	fs.StringVar(&f.id, "id", "",
+		"with --cluster-id and --members, as for init: prepare an empty directory at the first start. A prepared one keeps its id")
 	fs.StringVar(&f.clusterID, "cluster-id", "", "see --id")
 	fs.StringVar(&f.members, "members", "", "see --id")
 }
@@ -53,7 +54,8 @@ func (s *server) firstStart(ctx context.Context, data string) error {
 		return fmt.Errorf("httpServerPort: %w", err)
 	}
 	defer func() { _ = port.Close(ctx) }() // at worst it cuts a probe off
-	s.log.Info("the data directory is not prepared: asking the other bookies whether this is a first start", "data", data, "bookie", f.id)
+	s.log.Info("the data directory is not prepared: asking the other bookies whether this is a first start", "data",
+		data, "bookie", f.id)
 	complained := time.Now()
 	err = bookie.FirstStart(ctx, bookie.FirstStartOptions{
 		DataDir: data, BookieID: f.id, ClusterID: f.clusterID, Metadata: members, ListenAddress: s.conf.address(s.conf.port),
@@ -80,7 +82,8 @@ func addressesOf(members []bookie.Member) (addresses []string) {
 }
 
 func (f *firstStartFlags) howToReplace(data string, members []bookie.Member) string {
-	return fmt.Sprintf(`If the volume of %[1]s is only not mounted, mount it. If it is lost, stop this bookie and give it an id that was never used:
+	return fmt.Sprintf(
+		`If the volume of %[1]s is only not mounted, mount it. If it is lost, stop this bookie and give it an id that was never used:
   bookied init --data %[2]s --id NEW-ID --cluster-id %[3]s --members %[4]s
 Start it as before, and move the replicas of the id that the lost volume had:
   bookied decommission --bookies %[5]s --id %[1]s

@@ -115,7 +115,8 @@ func (t offlineTool) warnIncomplete(groups []*offline.Applied) (err error) {
 	for _, a := range groups {
 		if a.Err != nil {
 			err = damaged()
-			fmt.Fprintf(t.notes, "group %d: applied up to entry %d of its log, what came after is not shown: %v\n", a.Group, a.Index, a.Err)
+			fmt.Fprintf(t.notes, "group %d: applied up to entry %d of its log, what came after is not shown: %v\n",
+				a.Group, a.Index, a.Err)
 		}
 	}
 	return err

@@ -25,21 +25,26 @@ type linksConfig struct {
 
 func (c *linksConfig) register(s *settings.Set) {
 	c.Register(s, daemon.LinkNames{
-		Cert: "tlsCertificatePath", Key: "tlsKeyStore", Trust: "tlsTrustStore", Refresh: "tlsCertFilesRefreshDurationSeconds", Required: "tlsClientAuthentication",
+		Cert: "tlsCertificatePath", Key: "tlsKeyStore", Trust: "tlsTrustStore", Refresh: "tlsCertFilesRefreshDurationSeconds",
+		Required: "tlsClientAuthentication",
 	})
-	s.String(&c.factory, "tlsProviderFactoryClass", "", "BookKeeper's switch for TLS: any value acts as tlsClientAuthentication=true")
-	s.Bool(&c.privateMetrics, "authenticateMetricsEndpoint", false, "/metrics needs https and a certificate of the cluster, as /status does with TLS")
+	s.String(&c.factory, "tlsProviderFactoryClass", "",
+		"BookKeeper's switch for TLS: any value acts as tlsClientAuthentication=true")
+	s.Bool(&c.privateMetrics, "authenticateMetricsEndpoint", false,
+		"/metrics needs https and a certificate of the cluster, as /status does with TLS")
 }
 
 func (c *linksConfig) check() error {
 	if !c.TLS() && (c.factory != "" || c.privateMetrics) {
-		return fmt.Errorf("%w: tlsProviderFactoryClass and authenticateMetricsEndpoint need tlsCertificatePath, tlsKeyStore and tlsTrustStore, or clusterSecretsDirectory",
+		return fmt.Errorf("%w: tlsProviderFactoryClass and authenticateMetricsEndpoint need tlsCertificatePath, tlsKeyStore and "+
+			"tlsTrustStore, or clusterSecretsDirectory",
 			settings.ErrBadSetting)
 	}
 	return c.Check()
 }
 
-// public reports whether a request needs no certificate. Probes have none, and a certificate would give a scraper access to all data.
+// public reports whether a request needs no certificate. Probes have none, and a certificate would give a scraper access to all
+// data.
 func (c *linksConfig) public(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/healthz", "/readyz", "/status.html":
@@ -74,7 +79,8 @@ func (s *server) openBookie(ctx context.Context, o bookie.Options) (*bookie.Book
 		return nil, err
 	}
 	if err := s.tls.CheckOwn(b.Address()); err != nil {
-		return nil, errors.Join(fmt.Errorf("others would refuse the certificate of this bookie, which advertises %s: %w", b.Address(), err), b.Close(ctx))
+		return nil, errors.Join(fmt.Errorf("others would refuse the certificate of this bookie, which advertises %s: %w",
+			b.Address(), err), b.Close(ctx))
 	}
 	return b, nil
 }

@@ -70,8 +70,9 @@ func (r *securedRig) identity(others string) []string {
 
 func (r *securedRig) prepare(args ...string) {
 	_, port, _ := net.SplitHostPort(r.address)
-	for set := range strings.FieldsSeq("bindAddress=127.0.0.1 httpServerPort=0 gossipPort=0 pprofEnabled=true journalMaxSizeMB=1 journalSyncData=false " +
-		"metadataElectionTimeoutMillis=100 ledgerGroupElectionTimeoutMillis=100 bookiePort=" + port) {
+	for set := range strings.FieldsSeq(
+		"bindAddress=127.0.0.1 httpServerPort=0 gossipPort=0 pprofEnabled=true journalMaxSizeMB=1 journalSyncData=false " +
+			"metadataElectionTimeoutMillis=100 ledgerGroupElectionTimeoutMillis=100 bookiePort=" + port) {
 		args = append(args, "--set="+set)
 	}
 	conf, _, _, _, err := parseConfig("test", args)
@@ -113,7 +114,9 @@ func (r *securedRig) certificate(kind string) *tls.Certificate {
 
 func (r *securedRig) dialer(kind string) func(context.Context, string) (net.Conn, error) {
 	d := tls.Dialer{NetDialer: &net.Dialer{}, Config: &tls.Config{
-		RootCAs: r.ca.Pool(), GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return r.certificate(kind), nil },
+		RootCAs: r.ca.Pool(), GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return r.certificate(kind), nil
+		},
 	}}
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		if kind == "plain" {
@@ -139,7 +142,9 @@ func (r *securedRig) answersLane(kind string) bool {
 
 func (r *securedRig) answersHTTP(kind, path string) bool {
 	client := http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return r.dialer(kind)(ctx, address) },
+		DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return r.dialer(kind)(ctx, address)
+		},
 	}}
 	resp, err := client.Get("http://" + r.http.Addr().String() + path)
 	return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
@@ -155,7 +160,8 @@ func TestTLSRefusesCallers(t *testing.T) {
 	}
 	for _, kind := range append(refusedCallers, "good") {
 		for link, answers := range map[string]bool{
-			"gRPC": r.answersGRPC(kind), "lane": r.answersLane(kind), "status": r.answersHTTP(kind, "/status"), "pprof": r.answersHTTP(kind, "/debug/pprof/cmdline"),
+			"gRPC": r.answersGRPC(kind), "lane": r.answersLane(kind), "status": r.answersHTTP(kind, "/status"),
+			"pprof": r.answersHTTP(kind, "/debug/pprof/cmdline"),
 		} {
 			if answers != (kind == "good") {
 				t.Errorf("%s, certificate %s: answered %t", link, kind, answers)
@@ -163,7 +169,8 @@ func TestTLSRefusesCallers(t *testing.T) {
 		}
 	}
 	r.awaitLog("it does not use TLS")
-	if err := (*mtls.Endpoint)(nil).Diagnose(t.Context(), []string{r.address}); !strings.Contains(fmt.Sprint(err), "it requires TLS") {
+	err := (*mtls.Endpoint)(nil).Diagnose(t.Context(), []string{r.address})
+	if !strings.Contains(fmt.Sprint(err), "it requires TLS") {
 		t.Errorf("a plain client is told: %v", err)
 	}
 	sure(0, operator{io.Discard}.readOnly(t.Context(), []string{"--bookies", r.address, "--id=a", r.secrets("alice")}))

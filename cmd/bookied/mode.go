@@ -71,8 +71,8 @@ func (f *modeFlags) connect(ctx context.Context, args []string) (*bookieclient.C
 // progressInterval is how often decommission polls its progress.
 const progressInterval = time.Second
 
-// decommission moves a bookie's replicas, that of the metadata group included, to other bookies. By default it waits for that; the
-// move goes on if the command is interrupted.
+// decommission moves a bookie's replicas, that of the metadata group included, to other bookies. By default it waits for that;
+// the move goes on if the command is interrupted.
 func (o operator) decommission(ctx context.Context, args []string) error {
 	f := o.flags("decommission")
 	cancel := f.Bool("cancel", false, "take the order back; what has moved already stays there")
@@ -116,7 +116,8 @@ func checkRegistered(s *placement.Survey, id string) error {
 // mayLeave refuses a decommission that could never finish, because no bookie can take over some ledger group.
 func mayLeave(s *placement.Survey, id string) error {
 	stuck, err := s.Stuck(id)
-	stuck = slices.DeleteFunc(stuck, func(g ledger.GroupID) bool { return g == ledger.MetadataGroup }) // the bookie may keep that replica: see awaitDecommission
+	// the bookie may keep that replica: see awaitDecommission
+	stuck = slices.DeleteFunc(stuck, func(g ledger.GroupID) bool { return g == ledger.MetadataGroup })
 	if err == nil && len(stuck) > 0 {
 		err = fmt.Errorf("bookie %s cannot leave: no other bookie that runs and takes entries could hold ledger groups %v", id, stuck)
 	}
@@ -135,8 +136,8 @@ func ids(s *placement.Survey) []string {
 // stuckPolls is how many polls in a row must find no replacement for a member of the metadata group before the wait ends.
 const stuckPolls = 3
 
-// awaitDecommission prints a line whenever a replica has moved. It returns when the bookie holds nothing, or only a replica of the
-// metadata group that no other bookie can take, as when all bookies are members.
+// awaitDecommission prints a line whenever a replica has moved. It returns when the bookie holds nothing, or only a replica of
+// the metadata group that no other bookie can take, as when all bookies are members.
 func (o operator) awaitDecommission(ctx context.Context, c *bookieclient.Client, id string) error {
 	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()
@@ -174,8 +175,8 @@ func (o operator) awaitDecommission(ctx context.Context, c *bookieclient.Client,
 	}
 }
 
-// remainingReplicas describes the replicas that a bookie still holds, counts those of ledger groups, and reports whether it is a member of
-// the metadata group.
+// remainingReplicas describes the replicas that a bookie still holds, counts those of ledger groups, and reports whether it is a
+// member of the metadata group.
 func remainingReplicas(s *placement.Survey, id string) (line string, ledgers int, member bool) {
 	var b strings.Builder
 	for _, g := range s.Holding(id) {
@@ -225,7 +226,8 @@ func survey(ctx context.Context, c clusterReader) (*placement.Survey, error) {
 	var lists [3][]metadata.Item
 	for i, prefix := range []string{metadata.BookiesPrefix, metadata.BookieModesPrefix, metadata.GroupsPrefix} {
 		var err error
-		if lists[i], err = c.ListSync(ctx, prefix); err != nil {
+		lists[i], err = c.ListSync(ctx, prefix)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -254,7 +256,8 @@ func setMode(ctx context.Context, c *bookieclient.Client, id string, change func
 			}
 		}
 		was := mode
-		if change(&mode); mode == was {
+		change(&mode)
+		if mode == was {
 			return nil
 		}
 		value, err := json.Marshal(mode)

@@ -123,7 +123,8 @@ func (tb table) row(cells []string) { fmt.Fprintln(tb.w, strings.Join(cells, "\t
 func (tb table) add(values ...any) {
 	cells := make([]string, len(values))
 	for i, v := range values {
-		if cells[i] = fmt.Sprint(v); cells[i] == "" {
+		cells[i] = fmt.Sprint(v)
+		if cells[i] == "" {
 			cells[i] = "-"
 		}
 	}

@@ -271,7 +271,9 @@ func TestOfflineAndRunningExclude(t *testing.T) {
 	}
 	r := start(t, dir, addr)
 	before := sums(t, filepath.Join(dir, "journal"))
-	for _, args := range [][]string{{"inspect", "groups"}, {"inspect", "ledgers"}, {"inspect", "segments"}, {"verify"}, {"dump", "--ledger", "1"}} {
+	for _, args := range [][]string{
+		{"inspect", "groups"}, {"inspect", "ledgers"}, {"inspect", "segments"}, {"verify"}, {"dump", "--ledger", "1"},
+	} {
 		out, notes, code := run(t, append(args, "--data", dir)...)
 		if code != exitUnreadable || out != "" && args[0] != "dump" || !strings.Contains(notes, "in use by another process") {
 			t.Errorf("%v on a running bookie: %q %q, exit code %d", args, out, notes, code)
@@ -300,7 +302,8 @@ type room struct{ left int }
 
 func (r *room) Write(b []byte) (int, error) {
 	n := min(len(b), r.left)
-	if r.left -= n; n < len(b) {
+	r.left -= n
+	if n < len(b) {
 		return n, syscall.ENOSPC
 	}
 	return n, nil
@@ -310,7 +313,8 @@ func (r *room) Write(b []byte) (int, error) {
 func TestOfflineOutputThatIsLost(t *testing.T) {
 	dir := filled(t)
 	for _, line := range []string{
-		"verify", "verify --json", "inspect groups", "inspect groups --json", "inspect ledgers", "inspect ledgers --json", "inspect segments",
+		"verify", "verify --json", "inspect groups", "inspect groups --json", "inspect ledgers",
+		"inspect ledgers --json", "inspect segments",
 		"inspect segments --json", "dump --ledger 10", "dump --ledger 10 --json", "dump --ledger 10 --raw",
 	} {
 		args := append(strings.Fields(line), "--data", dir)
@@ -320,7 +324,8 @@ func TestOfflineOutputThatIsLost(t *testing.T) {
 		}
 		for _, left := range []int{0, 1, len(out) / 2, len(out) - 1, len(out)} {
 			notes, code := runTo(t, &room{left}, args...)
-			if left < len(out) && (code != exitUnreadable || !strings.Contains(notes, syscall.ENOSPC.Error())) || left == len(out) && code != 0 {
+			if left < len(out) && (code != exitUnreadable || !strings.Contains(notes, syscall.ENOSPC.Error())) ||
+				left == len(out) && code != 0 {
 				t.Errorf("%s, room for %d bytes of %d: exit code %d, %q", line, left, len(out), code, notes)
 			}
 		}
@@ -329,7 +334,8 @@ func TestOfflineOutputThatIsLost(t *testing.T) {
 
 func TestOfflineUsage(t *testing.T) {
 	for _, args := range []string{
-		"inspect", "inspect --json", "inspect nothing", "inspect groups", "verify", "verify --data", "verify --data nowhere", "verify x",
+		"inspect", "inspect --json", "inspect nothing", "inspect groups", "verify", "verify --data",
+		"verify --data nowhere", "verify x",
 		"dump --data nowhere --ledger 1", "dump --ledger x", "verify --data . --journal nowhere", "salvage --group 1",
 		"salvage --data nowhere --group 1 --accept-loss",
 	} {
@@ -378,11 +384,13 @@ func TestOfflineFindsDamage(t *testing.T) {
 	if d.File != file || d.Group != 1 || d.Index == 0 || d.Offset > at || d.Offset < at-200 {
 		t.Errorf("flipped a bit of %s at %d, reported %+v", file, at, d)
 	}
-	if out, _, code = run(t, "verify", "--data", dir); code != exitDamage || !strings.Contains(out, "1 damaged places") || !strings.Contains(out, file) {
+	out, _, code = run(t, "verify", "--data", dir)
+	if code != exitDamage || !strings.Contains(out, "1 damaged places") || !strings.Contains(out, file) {
 		t.Errorf("exit code %d: %s", code, out)
 	}
 	out, notes, code := run(t, "dump", "--ledger", "11", "--raw", "--data", dir)
-	if code != exitDamage || !strings.HasPrefix(out, "entry 0 ") || !strings.Contains(out, "entry 2 ") || strings.Contains(out, "entry 4 ") ||
+	if code != exitDamage || !strings.HasPrefix(out, "entry 0 ") || !strings.Contains(out, "entry 2 ") ||
+		strings.Contains(out, "entry 4 ") ||
 		!strings.Contains(notes, fmt.Sprintf("applied up to entry %d only", d.Index-1)) {
 		t.Errorf("exit code %d, notes %q, %d bytes", code, notes, len(out))
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	readyTimeout        = 500 * time.Millisecond // shorter than the HTTP server's timeout for a check, so that the caller gets the reason
+	// shorter than the HTTP server's timeout for a check, so that the caller gets the reason
+	readyTimeout        = 500 * time.Millisecond
 	notReadyLogInterval = 10 * time.Second
 )
 
@@ -46,24 +47,29 @@ func whyNotReady(st *bookiepb.StatusResponse) error {
 	}
 	for _, g := range st.GetGroups() {
 		if g.GetFilling() {
-			return fmt.Errorf("ledger group %d lacks entries of %d log records here, as far as is known: they are fetched from its other replicas, %s",
+			return fmt.Errorf(
+				"ledger group %d lacks entries of %d log records here, as far as is known: they are fetched from its other replicas, %s",
 				g.GetGroup(), g.GetMissing(), strings.Join(g.GetReplicas(), ", "))
 		}
 	}
 	for _, g := range st.GetGroups() {
 		if g.GetBehind() {
-			return fmt.Errorf("ledger group %d catches up here: it has applied %d, and its leader, %s, had committed more when this bookie came",
+			return fmt.Errorf(
+				"ledger group %d catches up here: it has applied %d, and its leader, %s, had committed more when this bookie came",
 				g.GetGroup(), g.GetApplied(), g.GetLeaderId())
 		}
 	}
 	if m := st.GetMetadata(); m.GetBehind() {
-		return fmt.Errorf("the metadata catch up here: this bookie has applied %d, and their leader, %s, had committed more when it came",
+		return fmt.Errorf(
+			"the metadata catch up here: this bookie has applied %d, and their leader, %s, had committed more when it came",
 			m.GetApplied(), m.GetLeaderId())
 	}
 	if len(st.GetGroups()) > 0 {
-		return errors.New("not all ledger groups are served here yet: a replica may be damaged, and get what it lacks from the others of its group; the log says so")
+		return errors.New("not all ledger groups are served here yet: a replica may be damaged, and get what it lacks from the " +
+			"others of its group; the log says so")
 	}
-	return errors.New("no ledger group is open here: it waits for the metadata, to be registered there and to be told of its groups, or they cannot be opened")
+	return errors.New("no ledger group is open here: it waits for the metadata, to be registered there and to be told of its " +
+		"groups, or they cannot be opened")
 }
 
 // diskHint returns a hint for a read-only bookie: with a full disk it cannot store a vote, and so gives none.
@@ -74,7 +80,8 @@ func diskHint(st *bookiepb.StatusResponse) string {
 	return ", and have space on their disks: this one takes no entries, look whether its disk is full"
 }
 
-// logReadiness logs the ready line once the metadata answers and the groups have leaders. Until then it periodically logs why not.
+// logReadiness logs the ready line once the metadata answers and the groups have leaders. Until then it periodically logs why
+// not.
 func (s *server) logReadiness(ctx context.Context) {
 	complained := time.Now()
 	for ctx.Err() == nil {

@@ -12,7 +12,9 @@ func TestLacks(t *testing.T) {
 	led := &bookiepb.GroupStatus{LeaderId: "a", Replicas: three}
 	for want, st := range map[string]*bookiepb.StatusResponse{
 		"metadata group has no leader: a majority of a, b, c": {Metadata: &bookiepb.GroupStatus{Replicas: three}},
-		"ledger group 7 has no leader: a majority of a, b, c": {Metadata: led, Groups: []*bookiepb.GroupStatus{led, {Group: 7, Replicas: three}}},
+		"ledger group 7 has no leader: a majority of a, b, c": {
+			Metadata: led, Groups: []*bookiepb.GroupStatus{led, {Group: 7, Replicas: three}},
+		},
 		"ledger group 7 lacks entries of 5 log records here": {
 			Metadata: led, Groups: []*bookiepb.GroupStatus{led, {Group: 7, LeaderId: "a", Replicas: three, Filling: true, Missing: 5}},
 		},

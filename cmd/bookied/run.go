@@ -47,7 +47,9 @@ func runCommand(ctx context.Context, args []string) error {
 	} else if err != nil {
 		return err
 	}
-	tele, err := daemon.OpenTelemetry(conf.log, telemetry.Options{ServiceName: "bookied", Instance: self.BookieID, Cluster: self.ClusterID})
+	tele, err := daemon.OpenTelemetry(conf.log, telemetry.Options{
+		ServiceName: "bookied", Instance: self.BookieID, Cluster: self.ClusterID,
+	})
 	if err != nil {
 		return err
 	}
@@ -71,13 +73,16 @@ func runCommand(ctx context.Context, args []string) error {
 func (s *server) open(ctx context.Context, data string) (err error) {
 	options := s.conf.bookieOptions(data)
 	options.Logger, options.MeterProvider, options.Tracer = s.log, s.tele.MeterProvider(), s.tele.Tracer()
-	if s.bookie, err = s.openBookie(ctx, options); err != nil {
+	s.bookie, err = s.openBookie(ctx, options)
+	if err != nil {
 		return err
 	}
-	if s.gossip, err = cluster.Open(s.gossipOptions()); err != nil {
+	s.gossip, err = cluster.Open(s.gossipOptions())
+	if err != nil {
 		return fmt.Errorf("gossipPort: %w", err)
 	}
-	if s.http, err = health.Open(s.httpOptions(), s.guardHTTP); err != nil {
+	s.http, err = health.Open(s.httpOptions(), s.guardHTTP)
+	if err != nil {
 		return fmt.Errorf("httpServerPort: %w", err)
 	}
 	s.log.Info("bookied listens", "bookie", s.bookie.BookieID(), "cluster", s.bookie.ClusterID(),
@@ -117,8 +122,9 @@ func (s *server) followGossip(ctx context.Context) {
 
 func (s *server) gossipOptions() cluster.Options {
 	return cluster.Options{
-		Name: s.bookie.BookieID(), Role: cluster.Bookie, Cluster: s.bookie.ClusterID(), Services: map[string]string{"grpc": s.bookie.Address()},
-		UUID: s.bookie.ClusterUUID(), Bind: s.conf.address(s.conf.gossip), Advertise: s.conf.gossipAdvertise(),
+		Name: s.bookie.BookieID(), Role: cluster.Bookie, Cluster: s.bookie.ClusterID(),
+		Services: map[string]string{"grpc": s.bookie.Address()},
+		UUID:     s.bookie.ClusterUUID(), Bind: s.conf.address(s.conf.gossip), Advertise: s.conf.gossipAdvertise(),
 		Join: s.conf.join, SecretKey: []byte(s.conf.gossipKey), Keyring: s.conf.links.Keyring(),
 		Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 	}

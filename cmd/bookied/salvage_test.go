@@ -7,15 +7,17 @@ import (
 	"geminga/pkg/storage/ledger"
 )
 
-// A record of the only replica of a group is damaged. The command says what is left, and changes nothing until it is told to; then the
-// bookie serves the group again.
+// A record of the only replica of a group is damaged. The command says what is left, and changes nothing until it is told to;
+// then the bookie serves the group again.
 func TestSalvage(t *testing.T) {
 	dir := filled(t)
 	flip(t, dir, "entry 3 xxx")
 	before := sums(t, dir)
 	look := []string{"salvage", "--group", "1", "--data", dir}
 	out, notes, code := run(t, look...)
-	for _, says := range []string{"records 13 to 13 of its log are lost", "10      3     -", "11      2     3 to 7", "12      0     -"} {
+	for _, says := range []string{
+		"records 13 to 13 of its log are lost", "10      3     -", "11      2     3 to 7", "12      0     -",
+	} {
 		if !strings.Contains(out, says) {
 			t.Errorf("%q is not in\n%s", says, out)
 		}
@@ -24,14 +26,16 @@ func TestSalvage(t *testing.T) {
 		t.Errorf("exit code %d, %q", code, notes)
 	}
 	sameSums(t, dir, before)
-	if again, notes, code := run(t, append(look, "--accept-loss")...); code != 0 || again != out || !strings.Contains(notes, "begins again") {
+	if again, notes, code := run(t, append(look, "--accept-loss")...); code != 0 || again != out ||
+		!strings.Contains(notes, "begins again") {
 		t.Errorf("exit code %d, %q %s", code, notes, again)
 	}
 	if out, notes, code := run(t, "inspect", "ledgers", "--data", dir); code != 0 {
 		t.Errorf("afterwards: exit code %d, %q %s", code, notes, out)
 	}
 	before = sums(t, dir)
-	if _, notes, code := run(t, append(look, "--accept-loss")...); code != exitUnreadable || !strings.Contains(notes, "not what keeps the group from starting") {
+	if _, notes, code := run(t, append(look, "--accept-loss")...); code != exitUnreadable ||
+		!strings.Contains(notes, "not what keeps the group from starting") {
 		t.Errorf("once more: exit code %d, %q", code, notes)
 	}
 	sameSums(t, dir, before)

@@ -56,9 +56,11 @@ func (t offlineTool) report(r *offline.VerifyReport) error {
 		}
 	}
 	for _, torn := range r.Torn {
-		fmt.Fprintf(t.out, "segment %d ends with a torn write at %d: it was never answered, and goes when the bookie starts\n", torn.Segment, torn.Offset)
+		fmt.Fprintf(t.out, "segment %d ends with a torn write at %d: it was never answered, and goes when the bookie starts\n",
+			torn.Segment, torn.Offset)
 	}
-	fmt.Fprintf(t.out, "%d segments, %d batches, %d records, %d entries of %d bytes, %d snapshots, %d metadata log entries, %d metadata snapshots: ",
+	fmt.Fprintf(t.out, "%d segments, %d batches, %d records, %d entries of %d bytes, %d snapshots, %d metadata log entries, %d "+
+		"metadata snapshots: ",
 		r.Segments, r.Batches, r.Records, r.Entries, r.Bytes, r.GroupSnapshots, r.Metadata, r.Snapshots)
 	if r.Clean {
 		fmt.Fprintln(t.out, "clean")

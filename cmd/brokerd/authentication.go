@@ -14,7 +14,8 @@ import (
 
 // openAuthentication reads the keys that check clients, and the credentials for other brokers.
 func (s *server) openAuthentication() (err error) {
-	if s.credentials, err = s.readCredentials(); err != nil {
+	s.credentials, err = s.readCredentials()
+	if err != nil {
 		if s.conf.Authentication.Enabled {
 			return err
 		}
@@ -23,7 +24,8 @@ func (s *server) openAuthentication() (err error) {
 	if !s.conf.Authentication.Enabled {
 		return nil
 	}
-	if s.authenticator, err = s.newAuthenticator(); err != nil {
+	s.authenticator, err = s.newAuthenticator()
+	if err != nil {
 		return err
 	}
 	for _, warning := range s.authenticationWarnings() {
@@ -54,7 +56,8 @@ func (s *server) readCredentials() (auth.Client, error) {
 	}
 	c, err := auth.NewClient(s.conf.Authentication.ClientPlugin, s.conf.Authentication.ClientParameters)
 	if c.Method() == auth.MethodTLS && !s.conf.CallsByTLS() {
-		return auth.Client{}, errors.New("brokerClientAuthenticationPlugin: AuthenticationTls needs brokerClientTlsEnabled=true and webServicePortTls")
+		return auth.Client{},
+			errors.New("brokerClientAuthenticationPlugin: AuthenticationTls needs brokerClientTlsEnabled=true and webServicePortTls")
 	}
 	return c, err
 }
@@ -66,7 +69,8 @@ func (s *server) authenticationWarnings() (all []string) {
 	switch {
 	case s.standalone():
 	case s.credentials.Method() == "" && s.peerFiles().CertFile == "":
-		all = append(all, "without brokerClientAuthenticationPlugin, requests that need several brokers fail, such as the stats of a partitioned topic")
+		all = append(all, "without brokerClientAuthenticationPlugin, requests that need several brokers fail, such as the stats of "+
+			"a partitioned topic")
 	case s.credentials.Method() != "" && !s.conf.CallsByTLS():
 		all = append(all, "without brokerClientTlsEnabled, this broker sends its credentials unencrypted to any member of the gossip")
 	}

@@ -51,22 +51,25 @@ func TestBadAuthenticationSettings(t *testing.T) {
 		provider + "Token tokenSecretKey=data:;base64,PLANTED!":                                            "not valid base64",
 		provider + "Token tokenSecretKey=data:,PLANTED":                                                    "at least 32",
 		provider + "Token tokenSecretKey=file:///dev/zero":                                                 "larger than 4 MiB",
-		provider + "Token tokenPublicKey=../../pkg/security/auth/testdata/ES256.key":                       "tokenPublicAlg: the key is for [ES256]",
-		provider + "Token tokenAudienceClaim=aud":                                                          "needs tokenAudience",
-		provider + "Token my_tokenSecretKey=data:,PLANTED tokenSettingPrefix=my_":                          "has 7 bytes",
-		provider + "Token tokenSecretKey=data:,PLANTED tokenSettingPrefix=my_":                             "needs tokenSecretKey",
-		provider + "Basic basicAuthConf=data:,alice:PLANTED":                                               "line 1",
-		provider + "OpenID openIDAllowedTokenIssuers=https://localhost":                                    "openIDAllowedAudiences",
-		provider + "OpenID openIDAllowedTokenIssuers=http://localhost":                                     "not an https://",
+		provider +
+			"Token tokenPublicKey=../../pkg/security/auth/testdata/ES256.key": "tokenPublicAlg: the key is for [ES256]",
+		provider + "Token tokenAudienceClaim=aud":                                 "needs tokenAudience",
+		provider + "Token my_tokenSecretKey=data:,PLANTED tokenSettingPrefix=my_": "has 7 bytes",
+		provider + "Token tokenSecretKey=data:,PLANTED tokenSettingPrefix=my_":    "needs tokenSecretKey",
+		provider + "Basic basicAuthConf=data:,alice:PLANTED":                      "line 1",
+		provider + "OpenID openIDAllowedTokenIssuers=https://localhost":           "openIDAllowedAudiences",
+		provider + "OpenID openIDAllowedTokenIssuers=http://localhost":            "not an https://",
 		client + "Athenz": "is none of",
 		client + "Token":  "token is empty",
-		client + "Token" + parameters + "{PLANTED":                                                        "not valid JSON",
-		client + "Basic" + parameters + "password:PLANTED":                                                "userId is missing",
-		client + "Tls" + parameters + "tlsCertFile:a,tlsKeyFile:b":                                        "needs brokerClientTlsEnabled",
+		client + "Token" + parameters + "{PLANTED":         "not valid JSON",
+		client + "Basic" + parameters + "password:PLANTED": "userId is missing",
+		client + "Tls" + parameters +
+			"tlsCertFile:a,tlsKeyFile:b": "needs brokerClientTlsEnabled",
 		client + "OAuth2" + parameters + `{"issuerUrl":"https://localhost","privateKey":"data:,PLANTED"}`: "client_id is missing",
 	} {
 		file := strings.ReplaceAll(sets, " ", "\n")
-		if _, said, err := authenticating(t, "authenticationEnabled=true\n"+file); !strings.Contains(fmt.Sprint(err), want) || strings.Contains(said, "PLANTED") {
+		if _, said, err := authenticating(t, "authenticationEnabled=true\n"+file); !strings.Contains(fmt.Sprint(err), want) ||
+			strings.Contains(said, "PLANTED") {
 			t.Errorf("%s: %v; shows the secret: %t", sets, err, strings.Contains(said, "PLANTED"))
 		}
 		if _, _, err := authenticating(t, file); err != nil {
@@ -76,7 +79,8 @@ func TestBadAuthenticationSettings(t *testing.T) {
 }
 
 func TestSecretSettingsAreNeverShown(t *testing.T) {
-	for name := range strings.FieldsSeq(`tokenSecretKey basicAuthConf brokerClientAuthenticationParameters gossipSecretKey tlsKeyStorePassword
+	for name := range strings.FieldsSeq(
+		`tokenSecretKey basicAuthConf brokerClientAuthenticationParameters gossipSecretKey tlsKeyStorePassword
 		tlsTrustStorePassword brokerClientTlsKeyStorePassword brokerClientTlsTrustStorePassword bookkeeperClientAuthenticationParameters
 		managedLedgerPassword sslFactoryPluginParams brokerClientSslFactoryPluginParams s3ManagedLedgerOffloadCredentialSecret`) {
 		for _, given := range [][]string{
@@ -119,16 +123,19 @@ func TestCredentialsFollowTheHostCheck(t *testing.T) {
 		}
 		pair, _ := ca.Issue(certs.Request{Name: "peer", Hosts: []string{host}})
 		cert, _ := pair.TLS()
-		peer.TLS = &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequestClientCert, VerifyConnection: func(c tls.ConnectionState) error {
-			shown.Add(int64(len(c.PeerCertificates)))
-			return nil
-		}}
+		peer.TLS = &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequestClientCert,
+			VerifyConnection: func(c tls.ConnectionState) error {
+				shown.Add(int64(len(c.PeerCertificates)))
+				return nil
+			}}
 		peer.StartTLS()
 		return peer.URL
 	}
 	member, stranger, plain := serve(ca, "127.0.0.1"), serve(ca, "127.0.0.1"), serve(nil, "")
 	otherHost, otherCA := serve(ca, "other.invalid"), serve(foreign, "127.0.0.1")
-	for plugin, parameters := range map[string]string{"Token": "ours", "Tls": "tlsCertFile:" + own.CertFile + ",tlsKeyFile:" + own.KeyFile} {
+	for plugin, parameters := range map[string]string{
+		"Token": "ours", "Tls": "tlsCertFile:" + own.CertFile + ",tlsKeyFile:" + own.KeyFile,
+	} {
 		s, _, err := authenticating(t, strings.Join([]string{
 			"webServicePortTls=8443", "tlsCertificateFilePath=" + own.CertFile, "tlsKeyFilePath=" + own.KeyFile,
 			"brokerClientTlsEnabled=true", "brokerClientTrustCertsFilePath=" + own.TrustFile, "tlsAllowInsecureConnection=true",
@@ -148,7 +155,9 @@ func TestCredentialsFollowTheHostCheck(t *testing.T) {
 				{Addresses: ownership.Addresses{WebURLTLS: otherHost}}, {Addresses: ownership.Addresses{WebURLTLS: otherCA}},
 			}
 		})
-		for target, want := range map[string]int64{member: 1, otherHost: 0, otherCA: 0, stranger: 0, member + "?" + stranger: 1, member + "?" + plain: 1} {
+		for target, want := range map[string]int64{
+			member: 1, otherHost: 0, otherCA: 0, stranger: 0, member + "?" + stranger: 1, member + "?" + plain: 1,
+		} {
 			resp, err := s.peers.Get(target)
 			if err == nil {
 				resp.Body.Close()

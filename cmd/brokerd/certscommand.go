@@ -19,7 +19,8 @@ import (
 func certsCommand(_ context.Context, args []string) error {
 	flags := flag.NewFlagSet("brokerd certs", flag.ContinueOnError)
 	dir := flags.String("dir", "certs", "directory of the files; a CA (ca.pem, ca.key) is made if it has none")
-	hosts := flags.String("hosts", "", "names and IP addresses that clients dial, separated by commas: writes broker.pem and broker.key")
+	hosts := flags.String("hosts",
+		"", "names and IP addresses that clients dial, separated by commas: writes broker.pem and broker.key")
 	roles := flags.String("roles", "", "roles of clients, separated by commas: writes ROLE.pem and ROLE.key")
 	days := flags.Int("days", 365, "how long the certificates are valid")
 	switch err := flags.Parse(args); {

@@ -15,5 +15,6 @@ func connectionLimit(files uint64, most int) int {
 	return most
 }
 
-// descriptorsForOthers are reserved in addition to 2 % of the limit. 100 of them are for connections that are accepted only to be refused.
+// descriptorsForOthers are reserved in addition to 2 % of the limit. 100 of them are for connections that are accepted only to be
+// refused.
 const descriptorsForOthers = 200

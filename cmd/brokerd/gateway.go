@@ -27,11 +27,16 @@ type gateways struct {
 }
 
 func (s *server) openGateways() (err error) {
-	if s.gateways.client, err = s.newInternalClient(); err != nil {
+	s.gateways.client, err = s.newInternalClient()
+	if err != nil {
 		return err
 	}
-	g := &gateway.Gateway{Client: s.gateways.client, Authenticator: s.authenticator, Authorizer: s.broker.Catalog.Authorizer, Origins: s.origins, Logger: s.log}
-	if s.gateways.rest, err = restproducer.New(g, s.tele.MeterProvider()); err != nil {
+	g := &gateway.Gateway{
+		Client: s.gateways.client, Authenticator: s.authenticator, Authorizer: s.broker.Catalog.Authorizer,
+		Origins: s.origins, Logger: s.log,
+	}
+	s.gateways.rest, err = restproducer.New(g, s.tele.MeterProvider())
+	if err != nil {
 		return err
 	}
 	w := &s.conf.WebSocket

@@ -30,25 +30,35 @@ func TestKeyStores(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	read := func(name string) []byte { data, _ := os.ReadFile(filepath.Join(dir, name)); return data }
+	read := func(name string) []byte {
+		data, _ := os.ReadFile(filepath.Join(dir, name))
+		return data
+	}
 	pair, _ := certs.Pair{Cert: read("broker.pem"), Key: read("broker.key")}.TLS()
 	cas, _ := certs.ParseCertificates(read("ca.pem"))
 	key, _ := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
 	store, out := keystore.New(), &bytes.Buffer{}
-	store.SetPrivateKeyEntry("k", keystore.PrivateKeyEntry{PrivateKey: key, CertificateChain: []keystore.Certificate{{Type: "X.509", Content: pair.Leaf.Raw}}}, []byte("secret"))
-	store.SetTrustedCertificateEntry("ca", keystore.TrustedCertificateEntry{Certificate: keystore.Certificate{Type: "X.509", Content: cas[0].Raw}})
+	store.SetPrivateKeyEntry("k", keystore.PrivateKeyEntry{
+		PrivateKey: key, CertificateChain: []keystore.Certificate{{Type: "X.509", Content: pair.Leaf.Raw}},
+	}, []byte("secret"))
+	store.SetTrustedCertificateEntry("ca", keystore.TrustedCertificateEntry{
+		Certificate: keystore.Certificate{Type: "X.509", Content: cas[0].Raw},
+	})
 	err := store.Store(out, []byte("secret"))
 	jks := write(out.Bytes(), err)
 	for _, paths := range [][2]string{
 		{jks, jks},
 		{write(pkcs12.Modern.Encode(pair.PrivateKey, pair.Leaf, cas, "secret")), write(pkcs12.Modern.EncodeTrustStore(cas, "secret"))},
 	} {
-		for extra, want := range map[string]string{"": "<nil>", "tlsKeyStorePassword=other": "with tlsKeyStorePassword", "tlsTrustStoreType=BKS": "keytool"} {
+		for extra, want := range map[string]string{
+			"": "<nil>", "tlsKeyStorePassword=other": "with tlsKeyStorePassword", "tlsTrustStoreType=BKS": "keytool",
+		} {
 			conf := fmt.Sprintf("tlsEnabledWithKeyStore=true\ntlsKeyStore=%s\ntlsTrustStore=%s\n"+
 				"tlsKeyStorePassword=secret\ntlsTrustStorePassword=secret\n%s", paths[0], paths[1], extra)
 			c, _, _, _, _ := brokerconf.Parse("test", []string{"--conf", write([]byte(conf), nil)})
 			s, err := certs.Open(c.TLS.Server.Options())
-			if s.Close(); err == nil {
+			s.Close()
+			if err == nil {
 				_, err = s.VerifyServer([]*x509.Certificate{s.Certificate().Leaf}, "localhost")
 			}
 			if !strings.Contains(fmt.Sprint(err), want) {

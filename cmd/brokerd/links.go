@@ -22,15 +22,18 @@ func (s *server) openLinks() (err error) {
 	if err := s.conf.Links.CheckGossip(s.log, s.conf.GossipKey); err != nil {
 		return err
 	}
-	if s.links, err = s.conf.Links.Open(s.log, s.tele.MeterProvider()); err != nil {
+	s.links, err = s.conf.Links.Open(s.log, s.tele.MeterProvider())
+	if err != nil {
 		return err
 	}
 	s.dialBookie = s.links.Dialer()
 	if s.links == nil && s.conf.ChecksClients() {
-		s.log.Warn("clients must authenticate, but anybody who reaches a bookie can read and change all data: set clusterSecretsDirectory")
+		s.log.Warn(
+			"clients must authenticate, but anybody who reaches a bookie can read and change all data: set clusterSecretsDirectory")
 	}
 	if shareCA(s.conf.Links.TrustFile(), s.conf.TLS.Server.Options().TrustFile) {
-		s.log.Warn("tlsTrustCertsFilePath holds a CA of the cluster: a client with a certificate of that CA can read and change all data on the bookies")
+		s.log.Warn("tlsTrustCertsFilePath holds a CA of the cluster: a client with a certificate of that CA can read and change all " +
+			"data on the bookies")
 	}
 	return nil
 }

@@ -16,7 +16,8 @@ import (
 )
 
 func onFreePorts(sets ...string) (args []string) {
-	for _, set := range append(sets, "bindAddress=127.0.0.1", "brokerServicePort=0", "webServicePort=0", "gossipPort=0", "logLevel=error", "brokerShutdownTimeoutMs=200") {
+	for _, set := range append(sets, "bindAddress=127.0.0.1", "brokerServicePort=0", "webServicePort=0", "gossipPort=0",
+		"logLevel=error", "brokerShutdownTimeoutMs=200") {
 		args = append(args, "--set="+set)
 	}
 	return args
@@ -35,10 +36,15 @@ func TestLinksBrokerChecksBookies(t *testing.T) {
 		ca       *certs.CA
 		host     string
 		validFor time.Duration
-	}{"good": {ca, "127.0.0.1", 0}, "other host": {ca, "127.0.0.2", 0}, "other CA": {other, "127.0.0.1", 0}, "expired": {ca, "127.0.0.1", -time.Minute}} {
+	}{
+		"good": {ca, "127.0.0.1", 0}, "other host": {ca, "127.0.0.2", 0}, "other CA": {other, "127.0.0.1", 0},
+		"expired": {ca, "127.0.0.1", -time.Minute},
+	} {
 		pair, _ := b.ca.Issue(certs.Request{Name: name, Hosts: []string{b.host}, ValidFor: b.validFor})
 		cert, _ := pair.TLS()
-		l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ca.Pool()})
+		l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
+			Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ca.Pool(),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +63,8 @@ func TestLinksBrokerChecksBookies(t *testing.T) {
 				if err != nil && !strings.Contains(err.Error(), "tls:") {
 					continue // the broker's attempt has timed out
 				}
-				if seen++; (err == nil) != (name == "good") {
+				seen++
+				if (err == nil) != (name == "good") {
 					t.Errorf("%s: the handshake ends with %v", name, err)
 				}
 			}
@@ -65,8 +72,10 @@ func TestLinksBrokerChecksBookies(t *testing.T) {
 	}
 	t.Cleanup(broker.Wait)
 	broker.Go(func() {
-		runCommand(t.Context(), onFreePorts("metadataStoreUrl=bookied:"+strings.Join(addresses, ","), "bookkeeperTLSClientAuthentication=true",
-			"bookkeeperTLSCertificateFilePath="+files.CertFile, "bookkeeperTLSKeyFilePath="+files.KeyFile, "bookkeeperTLSTrustCertsFilePath="+files.TrustFile))
+		runCommand(t.Context(),
+			onFreePorts("metadataStoreUrl=bookied:"+strings.Join(addresses, ","), "bookkeeperTLSClientAuthentication=true",
+				"bookkeeperTLSCertificateFilePath="+files.CertFile, "bookkeeperTLSKeyFilePath="+files.KeyFile,
+				"bookkeeperTLSTrustCertsFilePath="+files.TrustFile))
 	})
 	bookies.Wait()
 }
@@ -78,9 +87,10 @@ func TestLinksSecuredStandaloneOpensNoBookiePort(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	conf, _, _, report, err := brokerconf.Parse("test", onFreePorts(fmt.Sprint("bookiePort=", l.Addr().(*net.TCPAddr).Port), "journalMaxSizeMB=1",
-		"authenticationEnabled=true", "authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
-		"tokenSecretKey=data:;base64,"+strings.Repeat("A", 44)))
+	conf, _, _, report, err := brokerconf.Parse("test",
+		onFreePorts(fmt.Sprint("bookiePort=", l.Addr().(*net.TCPAddr).Port), "journalMaxSizeMB=1",
+			"authenticationEnabled=true", "authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
+			"tokenSecretKey=data:;base64,"+strings.Repeat("A", 44)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +110,9 @@ func TestLinksSecuredStandaloneOpensNoBookiePort(t *testing.T) {
 }
 
 func TestLinksRefuseIncompleteSettings(t *testing.T) {
-	for _, set := range []string{"bookkeeperTLSClientAuthentication=true", "bookkeeperTLSTrustCertsFilePath=ca.crt", "clusterSecurityPhase=off"} {
+	for _, set := range []string{
+		"bookkeeperTLSClientAuthentication=true", "bookkeeperTLSTrustCertsFilePath=ca.crt", "clusterSecurityPhase=off",
+	} {
 		if _, _, _, _, err := brokerconf.Parse("test", []string{"--set", set}); err == nil {
 			t.Errorf("%s is accepted", set)
 		}

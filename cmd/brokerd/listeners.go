@@ -24,7 +24,8 @@ func (s *server) openWebPorts() (err error) {
 		}
 		o.Mounts = append(o.Mounts, admin.Mount{Path: "/", Handler: pages}, admin.Mount{Path: console.FilesPath, Handler: pages})
 	}
-	if s.http, err = s.openWebScheme(o, "http", "webServicePort"); err != nil || s.serverCerts == nil {
+	s.http, err = s.openWebScheme(o, "http", "webServicePort")
+	if err != nil || s.serverCerts == nil {
 		return err
 	}
 	o.TLS, o.VerifyClient = s.portTLS(&s.conf.TLS.Web), s.serverCerts.VerifyClient
@@ -34,7 +35,8 @@ func (s *server) openWebPorts() (err error) {
 
 // openWebScheme returns the main port of a scheme, or nil if that is closed.
 func (s *server) openWebScheme(o admin.Options, scheme, setting string) (main *health.Server, err error) {
-	if o.Address = s.conf.MainAddress(scheme); o.Address != "" {
+	o.Address = s.conf.MainAddress(scheme)
+	if o.Address != "" {
 		if main, err = admin.Open(o, s.guardWebPort); err != nil {
 			return nil, fmt.Errorf("%s: %w", setting, err)
 		}

@@ -29,7 +29,8 @@ func (s *server) checkReady(ctx context.Context) error {
 	return err
 }
 
-// writable is nil when the broker can create a ledger. The bookies of a standalone know better than their client which disk is full.
+// writable is nil when the broker can create a ledger. The bookies of a standalone know better than their client which disk is
+// full.
 func (s *server) writable() error {
 	for _, b := range s.bookies {
 		if err := b.DiskFull(); err != nil {
@@ -47,7 +48,8 @@ func (s *server) healthy(ctx context.Context) error {
 	return s.awaitWritable(ctx)
 }
 
-// awaitWritable gives the bookie client time to learn the state of the ledger groups: at startup the metadata group answers first.
+// awaitWritable gives the bookie client time to learn the state of the ledger groups: at startup the metadata group answers
+// first.
 func (s *server) awaitWritable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

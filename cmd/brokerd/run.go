@@ -76,7 +76,8 @@ func runCommand(ctx context.Context, args []string) error {
 		return err
 	}
 	// Not localhost: that would send clients to themselves, and brokers on two machines would have one name.
-	if conf.Everywhere, err = os.Hostname(); err != nil {
+	conf.Everywhere, err = os.Hostname()
+	if err != nil {
 		return fmt.Errorf("set advertisedAddress: %w", err)
 	}
 	s, err := newServer(conf, report)
@@ -93,7 +94,9 @@ func runCommand(ctx context.Context, args []string) error {
 }
 
 func newServer(conf *brokerconf.Config, report settings.Report) (*server, error) {
-	tele, err := daemon.OpenTelemetry(conf.Log, telemetry.Options{ServiceName: "brokerd", Instance: conf.BrokerID(), Cluster: conf.Cluster})
+	tele, err := daemon.OpenTelemetry(conf.Log, telemetry.Options{
+		ServiceName: "brokerd", Instance: conf.BrokerID(), Cluster: conf.Cluster,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +110,8 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if err := s.openAuthentication(); err != nil {
 		return err
 	}
-	if s.origins, err = s.conf.OriginGuard(); err != nil {
+	s.origins, err = s.conf.OriginGuard()
+	if err != nil {
 		return err
 	}
 	if err := s.openTLS(); err != nil {
@@ -134,7 +138,8 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	o.Replication.Credentials, o.Replication.TLSFiles = s.credentials, s.conf.TLS.Client.Options()
 	o.Bookies, o.Store, o.Watch = s.client, &checkedStore{Client: s.client}, s.client.Watch
 	o.CommitTime = s.client.CommitTime
-	if o.Standalone = s.standalone(); !o.Standalone {
+	o.Standalone = s.standalone()
+	if !o.Standalone {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
 	}
 	o.Logger, o.MeterProvider = s.log, s.tele.MeterProvider()
@@ -144,7 +149,8 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 		s.log.Info("clients may have as many connections as leave descriptors for others",
 			"connections", o.Limits.Connections, "brokerMaxConnections", asked, "openFiles", files)
 	}
-	if s.broker, err = broker.Open(ctx, o, s.frontends(front)...); err != nil {
+	s.broker, err = broker.Open(ctx, o, s.frontends(front)...)
+	if err != nil {
 		return err
 	}
 	s.tele.SetSource(s.broker.Stats.Metrics)
@@ -259,4 +265,5 @@ func (s *server) close() error {
 	return errors.Join(errs...)
 }
 
-var errNoBookies = errors.New("run needs the setting metadataStoreUrl=bookied:host:port,…; to try things out use brokerd standalone")
+var errNoBookies = errors.New(
+	"run needs the setting metadataStoreUrl=bookied:host:port,…; to try things out use brokerd standalone")

@@ -80,8 +80,9 @@ func initBookies(data string, conf *brokerconf.Config) ([]bookie.Member, error) 
 	}
 	if len(present) > 0 {
 		if len(present) != len(members) {
-			return nil, fmt.Errorf("%s holds %d bookies (%s), the setting standaloneBookies says %d: their number is decided at the first start",
-				data, len(present), strings.Join(present, ", "), len(members))
+			return nil,
+				fmt.Errorf("%s holds %d bookies (%s), the setting standaloneBookies says %d: their number is decided at the first start",
+					data, len(present), strings.Join(present, ", "), len(members))
 		}
 		return members, nil
 	}
@@ -89,7 +90,9 @@ func initBookies(data string, conf *brokerconf.Config) ([]bookie.Member, error) 
 		return nil, err
 	}
 	for _, m := range members {
-		_, err := bookie.Init(bookie.InitOptions{DataDir: filepath.Join(data, m.ID), BookieID: m.ID, ClusterID: "standalone", Metadata: members})
+		_, err := bookie.Init(bookie.InitOptions{
+			DataDir: filepath.Join(data, m.ID), BookieID: m.ID, ClusterID: "standalone", Metadata: members,
+		})
 		if err != nil {
 			return nil, err
 		}

@@ -24,7 +24,8 @@ func (s *server) awaitUUID(ctx context.Context, bookies []string) error {
 		}
 		if time.Since(warned) >= time.Second && ctx.Err() == nil {
 			warned = time.Now()
-			s.log.Warn("brokerd is not ready, trying again", "reason", s.withTLSDiagnosis(ctx, fmt.Errorf("%w: %w", errNoGossip, err), bookies), "bookies", bookies)
+			s.log.Warn("brokerd is not ready, trying again", "reason",
+				s.withTLSDiagnosis(ctx, fmt.Errorf("%w: %w", errNoGossip, err), bookies), "bookies", bookies)
 			if time.Since(began) >= peekAfter {
 				s.peekForBookies()
 			}

@@ -15,7 +15,8 @@ import (
 func (s *server) openTLS() (err error) {
 	t := &s.conf.TLS
 	if s.conf.ServesTLS() {
-		if s.serverCerts, err = s.openCerts("broker", t.Server.Options()); err != nil {
+		s.serverCerts, err = s.openCerts("broker", t.Server.Options())
+		if err != nil {
 			return fmt.Errorf("files of the TLS ports: %w", err)
 		}
 	}
@@ -29,7 +30,8 @@ func (s *server) openTLS() (err error) {
 	if s.standalone() {
 		return nil
 	}
-	if s.peerCerts, err = s.openCerts("broker-client", s.peerFiles()); err != nil {
+	s.peerCerts, err = s.openCerts("broker-client", s.peerFiles())
+	if err != nil {
 		if s.conf.ServesTLS() {
 			return fmt.Errorf("files of the brokerClient settings: %w", err)
 		}

@@ -112,15 +112,17 @@ func (t *tokensTool) create() error {
 	subject := t.text("s", "subject", "", "the role")
 	audience := t.flags.String("audience", "", "the claim aud, for brokers with tokenAudience")
 	claims, headers := auth.Claims{}, map[string]string{}
-	t.flags.Func("expiry-time", "time until the token expires, such as 90s, 10m, 3h, 2d, 5w or 1y; by default it never does", func(v string) error {
-		seconds, err := parseRelativeTime(v)
-		claims["exp"] = time.Now().Unix() + seconds
-		return err
-	})
+	t.flags.Func("expiry-time", "time until the token expires, such as 90s, 10m, 3h, 2d, 5w or 1y; by default it never does",
+		func(v string) error {
+			seconds, err := parseRelativeTime(v)
+			claims["exp"] = time.Now().Unix() + seconds
+			return err
+		})
 	t.alias("e", "expiry-time")
 	t.flags.Func("headers", "name=value for the token's header; may be repeated", func(v string) error {
 		name, value, ok := strings.Cut(v, "=")
-		if headers[name] = value; !ok {
+		headers[name] = value
+		if !ok {
 			return errors.New("want name=value")
 		}
 		return nil
@@ -129,7 +131,8 @@ func (t *tokensTool) create() error {
 	if err := t.parse(t.args); err != nil {
 		return err
 	}
-	if claims["sub"] = *subject; strings.TrimSpace(*subject) == "" {
+	claims["sub"] = *subject
+	if strings.TrimSpace(*subject) == "" {
 		return errors.New("--subject must name the role")
 	}
 	if *audience != "" {

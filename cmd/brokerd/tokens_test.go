@@ -21,7 +21,10 @@ func TestTokensCommand(t *testing.T) {
 	for algorithm, c := range map[string][3]string{
 		"HS512": {"create-secret-key -a HS512 -o secret", "-sk secret", "--secret-key file:secret"},
 		"PS256": {"create-key-pair --output-private-key rsa --output-public-key rsa.pub", "-pk rsa -a PS256", "-pk rsa.pub"},
-		"ES512": {"create-key-pair -a ES512 --output-private-key ec --output-public-key ec.pub", "--private-key ec", "--public-key ec.pub -a ES512"},
+		"ES512": {
+			"create-key-pair -a ES512 --output-private-key ec --output-public-key ec.pub", "--private-key ec",
+			"--public-key ec.pub -a ES512",
+		},
 	} {
 		token := run(c[0], "") + run("create -s alice -e 2d -hs kid=7 --audience us "+c[1], "")
 		var claims struct {

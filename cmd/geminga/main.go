@@ -1,4 +1,5 @@
-// Command geminga sends and reads messages, and manages a cluster. The commands are in pkg/cli, and docs/guides/cli.md is the manual.
+// Command geminga sends and reads messages, and manages a cluster. The commands are in pkg/cli, and docs/guides/cli.md is the
+// manual.
 package main
 
 import (

@@ -29,7 +29,8 @@ func TestDeletedStaysDeleted(t *testing.T) {
 	testkit.AwaitBrokers(t, c)
 	admin, root := c.Brokers[0], testkit.NewClient(t, c.URLs[0])
 	old := testkit.Must[pulsar.Client](t)(pulsar.NewClient(pulsar.ClientOptions{
-		URL: c.URLs[0], Authentication: pulsar.NewAuthenticationToken(token("old")), Logger: plog.DefaultNopLogger(), OperationTimeout: 2 * time.Second,
+		URL: c.URLs[0], Authentication: pulsar.NewAuthenticationToken(token("old")), Logger: plog.DefaultNopLogger(),
+		OperationTimeout: 2 * time.Second,
 	}))
 	t.Cleanup(old.Close)
 	create := func(t *testing.T, tenant, policies string) {
@@ -47,7 +48,9 @@ func TestDeletedStaysDeleted(t *testing.T) {
 		})
 	}
 
-	for i, deletion := range []string{"tenants/%s?force=true", "namespaces/%s/ns?force=true", "namespaces/%s/ns", "non-persistent/%s/ns/t"} {
+	for i, deletion := range []string{
+		"tenants/%s?force=true", "namespaces/%s/ns?force=true", "namespaces/%s/ns", "non-persistent/%s/ns/t",
+	} {
 		t.Run("DELETE "+deletion, func(t *testing.T) {
 			t.Parallel()
 			tenant := fmt.Sprint("grants", i)
@@ -84,7 +87,8 @@ func TestDeletedStaysDeleted(t *testing.T) {
 		}
 		testkit.MustAdmin(t, admin, "DELETE", "tenants/gone?force=true", "")
 		for _, topic := range []string{"persistent://gone/ns/t", "non-persistent://gone/ns/t", "persistent://gone/other/t"} {
-			if _, err := root.CreateProducer(pulsar.ProducerOptions{Topic: topic}); err == nil || !strings.Contains(err.Error(), "TopicNotFound") {
+			if _, err := root.CreateProducer(pulsar.ProducerOptions{Topic: topic}); err == nil ||
+				!strings.Contains(err.Error(), "TopicNotFound") {
 				t.Errorf("a producer on %s: %v", topic, err)
 			}
 		}
@@ -117,7 +121,8 @@ func wantNoBundles(t *testing.T, c *harness.Cluster, tenant string) {
 	t.Helper()
 	cluster := testkit.AdminList(t, c.Brokers[0], "clusters")[0]
 	for _, broker := range testkit.AdminList(t, c.Brokers[0], "brokers") {
-		if owned := testkit.MustAdmin(t, c.Brokers[0], "GET", "brokers/"+cluster+"/"+broker+"/ownedNamespaces", ""); strings.Contains(owned, tenant) {
+		owned := testkit.MustAdmin(t, c.Brokers[0], "GET", "brokers/"+cluster+"/"+broker+"/ownedNamespaces", "")
+		if strings.Contains(owned, tenant) {
 			t.Errorf("%s owns %.300s", broker, owned)
 		}
 	}

@@ -47,7 +47,8 @@ func TestDynamicSettings(t *testing.T) {
 	if key := runtimeSettings(ctx, t, one)["gossipSecretKey"]; key != "*****" {
 		t.Errorf("the secret shows as %q", key)
 	}
-	if code, body := testkit.Ask(ctx, t, "GET", one.HTTP, testkit.ConfigurationPath); code != 200 || !strings.Contains(body, `"`+name+`"`) {
+	if code, body := testkit.Ask(ctx, t, "GET", one.HTTP, testkit.ConfigurationPath); code != 200 ||
+		!strings.Contains(body, `"`+name+`"`) {
 		t.Errorf("%d %s", code, body)
 	}
 	for path, want := range map[string]string{
@@ -55,7 +56,8 @@ func TestDynamicSettings(t *testing.T) {
 		"brokerServicePort/1":   "Can't update non-dynamic configuration",
 		"brokerServicePrt/6650": "Can't update non-dynamic configuration",
 	} {
-		if code, body := testkit.Ask(ctx, t, "POST", one.HTTP, testkit.ConfigurationPath+"/"+path); code != http.StatusPreconditionFailed || !strings.Contains(body, want) {
+		if code, body := testkit.Ask(ctx, t, "POST", one.HTTP,
+			testkit.ConfigurationPath+"/"+path); code != http.StatusPreconditionFailed || !strings.Contains(body, want) {
 			t.Errorf("%s: %d %s", path, code, body)
 		}
 	}
@@ -68,7 +70,8 @@ func TestDynamicSettings(t *testing.T) {
 	}
 	testkit.Restart(ctx, t, two)
 	inForce("after a restart", "500")
-	if _, body := testkit.Ask(ctx, t, "GET", two.HTTP, testkit.ConfigurationPath+"/values"); strings.TrimSpace(body) != `{"`+name+`":"500"}` {
+	if _, body := testkit.Ask(ctx, t, "GET", two.HTTP,
+		testkit.ConfigurationPath+"/values"); strings.TrimSpace(body) != `{"`+name+`":"500"}` {
 		t.Errorf("stored: %s", body)
 	}
 	if code, body := testkit.Ask(ctx, t, "DELETE", two.HTTP, testkit.ConfigurationPath+"/"+name); code != http.StatusNoContent {

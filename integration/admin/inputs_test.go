@@ -53,7 +53,8 @@ func startWithEnvironment(t *testing.T, env []string, args ...string) (*harness.
 	p.Args = append(p.Args, args...)
 	testkit.AllSucceed(t, p.Start())
 	t.Cleanup(func() {
-		if p.Kill(); t.Failed() {
+		p.Kill()
+		if t.Failed() {
 			t.Log(p.Tail(20))
 		}
 	})
@@ -68,21 +69,26 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	read := func(name string) string {
 		return string(testkit.Must[[]byte](t)(os.ReadFile(filepath.Join(dir, name))))
 	}
-	token := testkit.RunDaemon(t, "brokerd", "tokens", "create", "--private-key", filepath.Join(dir, "client-key.pem"), "-a", "ES256", "-s", "alice")
+	token := testkit.RunDaemon(t, "brokerd", "tokens", "create", "--private-key", filepath.Join(dir, "client-key.pem"), "-a",
+		"ES256", "-s", "alice")
 	for name, save := range waysToSave() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			again := func(name string) string { return saveFile(t, save(read(name))) }
-			tokenFile, publicKey, tlsAddr := saveFile(t, save(token+"\n")), again("client-cert.pem"), testkit.Must[string](t)(harness.FreeAddr())
+			tokenFile, publicKey, tlsAddr := saveFile(t, save(token+"\n")), again("client-cert.pem"),
+				testkit.Must[string](t)(harness.FreeAddr())
 			_, tlsPort, _ := strings.Cut(tlsAddr, ":")
 			p, _ := startWithEnvironment(t, nil, "--conf", saveFile(t, save(strings.Join([]string{
-				"authenticationEnabled=true", "# a comment", "authenticationProviders=AuthenticationProviderBasic,AuthenticationProviderToken",
+				"authenticationEnabled=true", "# a comment",
+				"authenticationProviders=AuthenticationProviderBasic,AuthenticationProviderToken",
 				"basicAuthConf=" + again("htpasswd"), "tokenPublicKey=" + publicKey, "tokenPublicAlg=ES256",
 				"brokerClientAuthenticationPlugin=AuthenticationToken", "brokerClientAuthenticationParameters=file://" + tokenFile,
-				"brokerServicePortTls=" + tlsPort, "tlsCertificateFilePath=" + again("broker-cert.pem"), "tlsKeyFilePath=" + again("broker-key.pem"),
+				"brokerServicePortTls=" + tlsPort, "tlsCertificateFilePath=" + again("broker-cert.pem"),
+				"tlsKeyFilePath=" + again("broker-key.pem"),
 				"tlsTrustCertsFilePath=" + again("cacert.pem"),
 			}, "\n"))))
-			if status, _ := testkit.AdminCall(testkit.Deadline(t, time.Minute), p, "GET", "tenants", ""); status != http.StatusUnauthorized {
+			status, _ := testkit.AdminCall(testkit.Deadline(t, time.Minute), p, "GET", "tenants", "")
+			if status != http.StatusUnauthorized {
 				t.Fatalf("without credentials: %d", status)
 			}
 			password := testkit.Must[pulsar.Authentication](t)(pulsar.NewAuthenticationBasic("admin", "123456"))
@@ -140,7 +146,9 @@ func TestPulsarsVariablesAndComments(t *testing.T) {
 	conf := saveFile(t, []byte("maxConsumersPerTopic=5\nsuperUserRoles=ops # mine\n"))
 	env := []string{"PULSAR_PREFIX_maxProducersPerTopic=1", "PULSAR_PREFIX_maxConsumersPerTopic=1", "PULSAR_PREFIX_nobodyKnows=1"}
 	p, url := startWithEnvironment(t, env, "--conf", conf)
-	for _, words := range []string{conf + ":2: superUserRoles=ops # mine", "PULSAR_PREFIX_maxConsumersPerTopic has no effect", "nobodyKnows"} {
+	for _, words := range []string{
+		conf + ":2: superUserRoles=ops # mine", "PULSAR_PREFIX_maxConsumersPerTopic has no effect", "nobodyKnows",
+	} {
 		if testkit.TimesLogged(p, words) != 1 {
 			t.Errorf("the log does not say %q", words)
 		}
@@ -164,14 +172,22 @@ func TestValidOTLPVariables(t *testing.T) {
 		tls       bool
 		variables string // without OTEL_; $HOST is the collector's host and port
 	}{
-		"https wins":               {true, "EXPORTER_OTLP_ENDPOINT=https://$HOST EXPORTER_OTLP_INSECURE=true"},
-		"https wins over gRPC":     {true, "EXPORTER_OTLP_ENDPOINT=https://$HOST EXPORTER_OTLP_METRICS_INSECURE=true EXPORTER_OTLP_PROTOCOL=grpc"},
-		"http wins":                {false, "EXPORTER_OTLP_ENDPOINT=http://$HOST EXPORTER_OTLP_INSECURE=false"},
-		"no scheme":                {true, "EXPORTER_OTLP_ENDPOINT=$HOST EXPORTER_OTLP_PROTOCOL=grpc"},
-		"no scheme and insecure":   {false, "EXPORTER_OTLP_ENDPOINT=$HOST EXPORTER_OTLP_PROTOCOL=grpc EXPORTER_OTLP_INSECURE=TRUE"},
-		"no timeouts":              {false, "EXPORTER_OTLP_ENDPOINT=http://$HOST EXPORTER_OTLP_TIMEOUT=0 METRIC_EXPORT_TIMEOUT=0 BLRP_EXPORT_TIMEOUT=0 BSP_EXPORT_TIMEOUT=0"},
-		"not disabled":             {false, "EXPORTER_OTLP_ENDPOINT=http://$HOST SDK_DISABLED=0"},
-		"capitals and other words": {false, "EXPORTER_OTLP_ENDPOINT=http://$HOST EXPORTER_OTLP_COMPRESSION=GZIP TRACES_EXPORTER=otlp,zipkin EXPORTER_OTLP_METRICS_PROTOCOL=http/json"},
+		"https wins": {true, "EXPORTER_OTLP_ENDPOINT=https://$HOST EXPORTER_OTLP_INSECURE=true"},
+		"https wins over gRPC": {
+			true, "EXPORTER_OTLP_ENDPOINT=https://$HOST EXPORTER_OTLP_METRICS_INSECURE=true EXPORTER_OTLP_PROTOCOL=grpc",
+		},
+		"http wins":              {false, "EXPORTER_OTLP_ENDPOINT=http://$HOST EXPORTER_OTLP_INSECURE=false"},
+		"no scheme":              {true, "EXPORTER_OTLP_ENDPOINT=$HOST EXPORTER_OTLP_PROTOCOL=grpc"},
+		"no scheme and insecure": {false, "EXPORTER_OTLP_ENDPOINT=$HOST EXPORTER_OTLP_PROTOCOL=grpc EXPORTER_OTLP_INSECURE=TRUE"},
+		"no timeouts": {
+			false, "EXPORTER_OTLP_ENDPOINT=http://$HOST EXPORTER_OTLP_TIMEOUT=0 METRIC_EXPORT_TIMEOUT=0 BLRP_EXPORT_TIMEOUT=0 " +
+				"BSP_EXPORT_TIMEOUT=0",
+		},
+		"not disabled": {false, "EXPORTER_OTLP_ENDPOINT=http://$HOST SDK_DISABLED=0"},
+		"capitals and other words": {
+			false, "EXPORTER_OTLP_ENDPOINT=http://$HOST EXPORTER_OTLP_COMPRESSION=GZIP TRACES_EXPORTER=otlp,zipkin " +
+				"EXPORTER_OTLP_METRICS_PROTOCOL=http/json",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -183,7 +199,8 @@ func TestValidOTLPVariables(t *testing.T) {
 			}
 			if c.tls {
 				r.StartTLS()
-				env = append(env, "SSL_CERT_FILE="+saveFile(t, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.Certificate().Raw})))
+				env = append(env,
+					"SSL_CERT_FILE="+saveFile(t, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.Certificate().Raw})))
 			} else {
 				r.Start()
 			}

@@ -22,11 +22,14 @@ import (
 func TestNamespaces(t *testing.T) {
 	t.Parallel()
 	c := testkit.StartCluster(t, harness.Options{Bookies: 1, Brokers: 2, BrokerSets: []string{
-		"brokerDeduplicationEnabled=true", "allowAutoNamespaceCreation=false", "forceDeleteNamespaceAllowed=true", "forceDeleteTenantAllowed=true",
+		"brokerDeduplicationEnabled=true", "allowAutoNamespaceCreation=false", "forceDeleteNamespaceAllowed=true",
+		"forceDeleteTenantAllowed=true",
 		"clusterName=geminga", // as in compose.yaml
 	}})
 	testkit.AwaitBrokers(t, c)
-	admin := testkit.Must[pulsaradmin.Client](t)(pulsaradmin.NewClient(&pulsaradmin.Config{WebServiceURL: "http://" + c.Brokers[0].HTTP}))
+	admin := testkit.Must[pulsaradmin.Client](t)(pulsaradmin.NewClient(&pulsaradmin.Config{
+		WebServiceURL: "http://" + c.Brokers[0].HTTP,
+	}))
 	t.Run("first session", func(t *testing.T) { firstSession(t, c.Brokers[1]) })
 	t.Run("life of a tenant", func(t *testing.T) { lifeOfATenant(t, c, admin) })
 	t.Run("splits under load", func(t *testing.T) { splitsUnderLoad(t, c, admin) })
@@ -34,7 +37,8 @@ func TestNamespaces(t *testing.T) {
 
 // firstSession runs the script of docs/reference/admin.md, which must print what its #> lines say.
 func firstSession(t *testing.T, broker *harness.Proc) {
-	_, script, _ := strings.Cut(string(testkit.Must[[]byte](t)(os.ReadFile("../../docs/reference/admin.md"))), "\n## A first session\n")
+	_, script, _ := strings.Cut(string(testkit.Must[[]byte](t)(os.ReadFile("../../docs/reference/admin.md"))),
+		"\n## A first session\n")
 	_, script, _ = strings.Cut(script, "```sh\n")
 	script, _, _ = strings.Cut(script, "```")
 	var want string
@@ -52,7 +56,8 @@ func firstSession(t *testing.T, broker *harness.Proc) {
 
 func lifeOfATenant(t *testing.T, c *harness.Cluster, admin pulsaradmin.Client) {
 	const partitions = 8
-	ns, topic := *testkit.Must[*utils.NameSpaceName](t)(utils.GetNamespaceName("t/n")), *testkit.Must[*utils.TopicName](t)(utils.GetTopicName("t/n/p"))
+	ns, topic := *testkit.Must[*utils.NameSpaceName](t)(utils.GetNamespaceName("t/n")),
+		*testkit.Must[*utils.TopicName](t)(utils.GetTopicName("t/n/p"))
 	namespaces, client := admin.Namespaces(), testkit.NewClient(t, c.ServiceURL())
 	testkit.AllSucceed(t, admin.Tenants().Create(utils.TenantData{Name: "t", AllowedClusters: []string{"geminga"}}),
 		namespaces.CreateNsWithNumBundles("t/n", 2), namespaces.CreateNsWithPolices("t/defaults", *utils.NewDefaultPolicies()))
@@ -65,17 +70,21 @@ func lifeOfATenant(t *testing.T, c *harness.Cluster, admin pulsaradmin.Client) {
 	}
 	testkit.AllSucceed(t, admin.Topics().Create(topic, partitions),
 		admin.Subscriptions().Create(topic, "a", utils.Earliest), admin.Subscriptions().Create(topic, "b", utils.Earliest))
-	if partitioned, plain, err := admin.Topics().List(ns); !slices.Equal(partitioned, []string{topic.String()}) || len(plain) != partitions {
+	if partitioned, plain, err := admin.Topics().List(ns); !slices.Equal(partitioned, []string{topic.String()}) ||
+		len(plain) != partitions {
 		t.Errorf("%q, %q, %v", partitioned, plain, err)
 	}
-	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: topic.String(), DisableBatching: true}))
+	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{
+		Topic: topic.String(), DisableBatching: true,
+	}))
 	for range partitions {
 		testkit.Must[pulsar.MessageID](t)(producer.Send(t.Context(), &pulsar.ProducerMessage{Payload: []byte("x")}))
 	}
 	leaves := func(err error, want string) {
 		t.Helper()
 		backlogs := map[string]int64{}
-		for name, s := range testkit.Must[utils.PartitionedTopicStats](t)(admin.Topics().GetPartitionedStats(topic, false)).Subscriptions {
+		for name, s := range testkit.Must[utils.PartitionedTopicStats](t)(admin.Topics().GetPartitionedStats(topic, false)).
+			Subscriptions {
 			backlogs[name] = s.MsgBacklog
 		}
 		if err != nil || fmt.Sprint(backlogs) != want {
@@ -91,7 +100,8 @@ func lifeOfATenant(t *testing.T, c *harness.Cluster, admin pulsaradmin.Client) {
 	if code, body := testkit.AdminCall(t.Context(), c.Brokers[1], "DELETE", "tenants/t?force=true", ""); code != 204 {
 		t.Errorf("%d %s", code, body)
 	}
-	if topics, err := namespaces.GetTopics("t/n"); err == nil || slices.Contains(testkit.AdminList(t, c.Brokers[0], "tenants"), "t") {
+	if topics, err := namespaces.GetTopics("t/n"); err == nil ||
+		slices.Contains(testkit.AdminList(t, c.Brokers[0], "tenants"), "t") {
 		t.Errorf("the tenant is left, with %q", topics)
 	}
 }
@@ -100,9 +110,12 @@ func lifeOfATenant(t *testing.T, c *harness.Cluster, admin pulsaradmin.Client) {
 // gets every message, and each is stored once, in order.
 func splitsUnderLoad(t *testing.T, c *harness.Cluster, admin pulsaradmin.Client) {
 	const ns = "public/split"
-	ctx, client, topic := testkit.Deadline(t, 3*time.Minute), testkit.NewClient(t, c.ServiceURL()), *testkit.Must[*utils.TopicName](t)(utils.GetTopicName(ns + "/t"))
+	ctx, client, topic := testkit.Deadline(t, 3*time.Minute), testkit.NewClient(t,
+		c.ServiceURL()), *testkit.Must[*utils.TopicName](t)(utils.GetTopicName(ns + "/t"))
 	testkit.AllSucceed(t, admin.Namespaces().CreateNsWithNumBundles(ns, 1))
-	consumer := testkit.Must[pulsar.Consumer](t)(client.Subscribe(pulsar.ConsumerOptions{Topic: topic.String(), SubscriptionName: "s"}))
+	consumer := testkit.Must[pulsar.Consumer](t)(client.Subscribe(pulsar.ConsumerOptions{
+		Topic: topic.String(), SubscriptionName: "s",
+	}))
 	seen := workload.NewSeen()
 	go func() {
 		for m, err := consumer.Receive(ctx); err == nil; m, err = consumer.Receive(ctx) {

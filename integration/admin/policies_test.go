@@ -13,7 +13,8 @@ import (
 	"geminga/integration/internal/testkit"
 )
 
-// governed is a topic in a namespace of its own, with a producer and a Shared consumer that are connected before any policy is set.
+// governed is a topic in a namespace of its own, with a producer and a Shared consumer that are connected before any policy is
+// set.
 type governed struct {
 	*testing.T
 	brokers          []*harness.Proc
@@ -73,7 +74,9 @@ func (g *governed) refused(code string) func(any, error) {
 
 func (g *governed) send(n int, delay time.Duration) {
 	for range n {
-		testkit.Must[pulsar.MessageID](g.T)(g.producer.Send(testkit.Deadline(g.T, time.Minute), &pulsar.ProducerMessage{Payload: []byte("x"), DeliverAfter: delay}))
+		testkit.Must[pulsar.MessageID](g.T)(g.producer.Send(testkit.Deadline(g.T, time.Minute), &pulsar.ProducerMessage{
+			Payload: []byte("x"), DeliverAfter: delay,
+		}))
 	}
 }
 
@@ -97,8 +100,16 @@ func (g *governed) limits() {
 	}{
 		{"maxProducersPerTopic", "maxProducers", "ProducerBusy", func() (any, error) { return g.produce("") }},
 		{"maxConsumersPerTopic", "maxConsumers", "ConsumerBusy", func() (any, error) { return g.subscribe("s", pulsar.Shared) }},
-		{"maxConsumersPerSubscription", "maxConsumersPerSubscription", "ConsumerBusy", func() (any, error) { return g.subscribe("s", pulsar.Shared) }},
-		{"maxSubscriptionsPerTopic", "maxSubscriptionsPerTopic", "NotAllowedError", func() (any, error) { return g.subscribe("more", pulsar.Shared) }},
+		{
+			"maxConsumersPerSubscription", "maxConsumersPerSubscription", "ConsumerBusy", func() (any, error) {
+				return g.subscribe("s", pulsar.Shared)
+			},
+		},
+		{
+			"maxSubscriptionsPerTopic", "maxSubscriptionsPerTopic", "NotAllowedError", func() (any, error) {
+				return g.subscribe("more", pulsar.Shared)
+			},
+		},
 	} {
 		g.set(g.namespace+l.ofNamespace, "1")
 		g.refused(l.code)(l.connect())
@@ -141,7 +152,8 @@ func (g *governed) rates() {
 	}
 	g.set(g.topic+"publishRate", `{"publishThrottlingRateInMsg":5}`)
 	began := time.Now()
-	if g.send(12, 0); time.Since(began) < time.Second {
+	g.send(12, 0)
+	if time.Since(began) < time.Second {
 		g.Errorf("12 messages passed a limit of 5 a second in %v", time.Since(began))
 	}
 	g.set(g.topic+"subscribeRate", `{"subscribeThrottlingRatePerConsumer":1,"ratePeriodInSecond":2}`)

@@ -49,7 +49,8 @@ func testSignalsRepeatNothing(t *testing.T, b broker) {
 			testkit.AllSucceed(t, consumer.Process.Signal(s))
 		}
 		first := string(testkit.Must[[]byte](t)(io.ReadAll(out)))
-		if _ = consumer.Wait(); consumer.ProcessState.ExitCode() != 130 {
+		_ = consumer.Wait()
+		if consumer.ProcessState.ExitCode() != 130 {
 			t.Errorf("%s: %v", name, consumer.ProcessState)
 		}
 		if rest := b.ok("consume", name, "s", "--drain"); first+rest != want.String() {
@@ -60,7 +61,8 @@ func testSignalsRepeatNothing(t *testing.T, b broker) {
 
 func testIndentedJSONIsOneLine(t *testing.T, b broker) {
 	schema := pulsar.NewJSONSchema(`{"type":"record","name":"R","fields":[{"name":"text","type":"string"}]}`, nil)
-	producer := testkit.Must[pulsar.Producer](t)(testkit.NewClient(t, b.url).CreateProducer(pulsar.ProducerOptions{Topic: "indented", Schema: schema}))
+	producer := testkit.Must[pulsar.Producer](t)(
+		testkit.NewClient(t, b.url).CreateProducer(pulsar.ProducerOptions{Topic: "indented", Schema: schema}))
 	const indented = "{\n \"text\": \"a b\\n\"\n}"
 	testkit.Must[pulsar.MessageID](t)(producer.Send(t.Context(), &pulsar.ProducerMessage{Payload: []byte(indented)}))
 	b.prints(`{"text":"a b\n"}`+"\n", "tail", "indented")

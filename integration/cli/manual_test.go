@@ -68,7 +68,8 @@ func TestSecuredCluster(t *testing.T) {
 	sets := append([]string{anyKafkaPort}, usualRetention...)
 	c := testkit.StartCluster(t, harness.Options{Bookies: 3, Brokers: 2, Secure: true, BrokerSets: sets})
 	u := newUser(t, "PULSAR_CLIENT_CONF=missing") // so that without its context no command reaches a broker on the usual port
-	testkit.AllSucceed(t, os.MkdirAll(filepath.Join(u.dir, "data/cluster"), 0o700), os.Symlink(c.Secret(""), filepath.Join(u.dir, "data/cluster/secrets")))
+	testkit.AllSucceed(t, os.MkdirAll(filepath.Join(u.dir, "data/cluster"), 0o700),
+		os.Symlink(c.Secret(""), filepath.Join(u.dir, "data/cluster/secrets")))
 	testkit.AwaitTrue(t, "both brokers are listed", func() bool {
 		out, _ := u.command("cluster", "status", "--url", "https://"+c.Brokers[0].HTTP, "--ca-file", c.Secret("clients/ca.pem"),
 			"--token-file", c.Secret("clients/admin.token")).Output()
@@ -95,7 +96,8 @@ func TestSecuredCluster(t *testing.T) {
 		u.fails(2, "https://", "topics", "list", "--url", "http://"+c.Brokers[0].HTTP)
 	})
 	t.Run("Pulsar's client.conf", func(t *testing.T) {
-		conf := fmt.Sprintf("\uFEFF# Pulsar\r\nwebServiceUrl = https://%s/\r\nbrokerServiceUrl=%s/\r\nauthPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken\r\n"+
+		conf := fmt.Sprintf("\uFEFF# Pulsar\r\nwebServiceUrl = "+
+			"https://%s/\r\nbrokerServiceUrl=%s/\r\nauthPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken\r\n"+
 			"authParams=file://%s\r\ntlsEnableHostnameVerification=false\r\ntlsTrustCertsFilePath=%s", c.Brokers[1].HTTP, c.ServiceURL(),
 			c.Secret("clients/admin.token"), c.Secret("clients/ca.pem"))
 		other := newUser(t, "PULSAR_CLIENT_CONF=client.conf")
@@ -114,7 +116,8 @@ func TestSecuredCluster(t *testing.T) {
 // The context has no service URL, so the commands know only the owner that the admin REST has told them.
 func outliveTheOwner(t *testing.T, u user, c *harness.Cluster) {
 	u.ok("subscriptions", "create", "moving", "s")
-	producer, consumer, tail := u.start("produce", "moving"), u.start("consume", "moving", "s"), u.start("tail", "moving", "--follow")
+	producer, consumer, tail := u.start("produce", "moving"), u.start("consume", "moving", "s"), u.start("tail",
+		"moving", "--follow")
 	io.WriteString(producer.input, "before\n")
 	consumer.out.await(t, "before\n")
 	tail.out.await(t, "before\n")

@@ -118,7 +118,8 @@ func TestOffsetsOfATopicThatIsOlderThanTheListener(t *testing.T) {
 	b.fails(6, notYet, "tail", "old", "--offset", "0")
 	resp := testkit.Must[*http.Response](t)(http.Get("http://" + b.proc.HTTP +
 		"/admin/geminga/v1/messages/persistent/public/default/old?from=offset:1"))
-	if resp.Body.Close(); resp.StatusCode != http.StatusConflict {
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusConflict {
 		t.Errorf("browsing from an offset: %s", resp.Status)
 	}
 

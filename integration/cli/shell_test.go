@@ -57,7 +57,8 @@ func (u user) run(code int, input string, args ...string) (out, diagnostics stri
 	var stdout, stderr bytes.Buffer
 	cmd := u.command(args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &stdout, &stderr
-	if err := cmd.Run(); cmd.ProcessState.ExitCode() != code {
+	err := cmd.Run()
+	if cmd.ProcessState.ExitCode() != code {
 		u.t.Fatalf("geminga %.200q: %v, want code %d\n%.2000s%s", args, err, code, &stdout, &stderr)
 	}
 	return stdout.String(), stderr.String()
@@ -140,7 +141,8 @@ func (u user) start(args ...string) *running {
 
 func (r *running) ends(t *testing.T, code int) {
 	t.Helper()
-	if err := r.Wait(); r.ProcessState.ExitCode() != code {
+	err := r.Wait()
+	if r.ProcessState.ExitCode() != code {
 		t.Fatalf("%q: %v, want code %d\n%.2000s%s", r.Args, err, code, &r.out, &r.err)
 	}
 }
@@ -157,7 +159,8 @@ func matches(page, output string) bool {
 	}
 	lines := strings.Split(regexp.QuoteMeta(squeeze(page)), "\n")
 	for i, line := range lines {
-		if lines[i] = strings.ReplaceAll(line, "…", ".*"); line == "…" {
+		lines[i] = strings.ReplaceAll(line, "…", ".*")
+		if line == "…" {
 			lines[i] = "(?s:.*)"
 		}
 	}

@@ -37,14 +37,17 @@ func TestOnAStandalone(t *testing.T) {
 		"kafkaListeners=PLAINTEXT://" + b.kafka, "kafkaGroupInitialRebalanceDelayMs=0", "transactionCoordinatorEnabled=true",
 	}, usualRetention...)...)
 	for name, test := range map[string]func(*testing.T, broker){
-		"bytes": testBytes, "odd names": testOddNames, "consume": testConsumeAcknowledgesWhatItWrote, "produce": testProduceNamesWhatFailed,
-		"tail": testTail, "follow": testFollow, "Pulsar's client": testWithPulsarsClient, "Kafka": testKafkaGroup, "backlogs": testBacklogs,
+		"bytes": testBytes, "odd names": testOddNames, "consume": testConsumeAcknowledgesWhatItWrote,
+		"produce": testProduceNamesWhatFailed,
+		"tail":    testTail, "follow": testFollow, "Pulsar's client": testWithPulsarsClient, "Kafka": testKafkaGroup,
+		"backlogs":     testBacklogs,
 		"transactions": testTransactions, "damage": testConsumeLosesNothing, "signals": testSignalsRepeatNothing,
 		"deletions with clients": testRecursiveDeleteMeetsClients, "indented": testIndentedJSONIsOneLine,
 		"keys": testKeysGoWhereKafkaPutsThem, "saved text": testSavedText, "charsets": testOtherCharsets, "headers": testHeaders,
 		"tombstones": testPartitionsAndTombstones, "reset": testGroupsAreReset, "members": testGroupsWithMembers,
 		"from an offset": testReadingFromAnOffset, "configs": testConfigs,
-		"policies": testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines, "completion": testCompletion,
+		"policies": testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines,
+		"completion": testCompletion,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -85,7 +88,8 @@ func testBytes(t *testing.T, b broker) {
 	}
 	b.run(0, "\xff\t\xfe\n", "produce", "binary", "-K", `\t`)
 	b.prints("\xff\t\xfe\n", "tail", "binary", "-K", `\t`)
-	testkit.WantLine(t, b.ok("tail", "binary", "-o", "json"), `"key":"/w==","keyEncoding":"base64"`, `"encoding":"base64","value":"/g=="`)
+	testkit.WantLine(t, b.ok("tail", "binary", "-o", "json"), `"key":"/w==","keyEncoding":"base64"`,
+		`"encoding":"base64","value":"/g=="`)
 }
 
 func testOddNames(t *testing.T, b broker) {
@@ -112,7 +116,8 @@ func testConsumeAcknowledgesWhatItWrote(t *testing.T, b broker) {
 	defer pipe.Close()
 	for code, out := range map[int]*os.File{1: readOnly, 141: pipe} {
 		cmd := b.command("consume", "acks", "s", "--drain")
-		if cmd.Stdout = out; cmd.Run() == nil || cmd.ProcessState.ExitCode() != code {
+		cmd.Stdout = out
+		if cmd.Run() == nil || cmd.ProcessState.ExitCode() != code {
 			t.Errorf("with an output that takes nothing: %v, want code %d", cmd.ProcessState, code)
 		}
 	}
@@ -139,7 +144,8 @@ func testConsumeLosesNothing(t *testing.T, b broker) {
 	b.ok("produce", "damaged", "after")
 	for _, want := range []string{"before\n", ""} {
 		out, diagnostics := b.run(1, "", "consume", "damaged", "s", "--drain")
-		if testkit.WantLine(t, diagnostics, "an entry cannot be read", "subscriptions skip"); out != want || b.backlog("damaged", "s") != 2 {
+		testkit.WantLine(t, diagnostics, "an entry cannot be read", "subscriptions skip")
+		if out != want || b.backlog("damaged", "s") != 2 {
 			t.Errorf("printed %q, want %q and a backlog of 2", out, want)
 		}
 	}
@@ -227,7 +233,8 @@ func testFollow(t *testing.T, b broker) {
 	for r, want := range map[*running]string{early: numbers(1, 3), late: numbers(2, 3)} {
 		r.out.await(t, "3\n")
 		r.Process.Signal(os.Interrupt)
-		if r.ends(t, 130); r.out.String() != want {
+		r.ends(t, 130)
+		if r.out.String() != want {
 			t.Errorf("%q printed %q, want %q", r.Args, &r.out, want)
 		}
 	}
@@ -244,32 +251,42 @@ func testWithPulsarsClient(t *testing.T, b broker) {
 	testkit.Must[pulsar.MessageID](t)(producer.Send(t.Context(), &pulsar.ProducerMessage{Value: order{1<<62 + 1, "tea"}}))
 	line := `{"id":4611686018427387905,"item":"tea"}` + "\n"
 	b.prints(line, "tail", "avro")
-	consumer := testkit.Must[pulsar.Consumer](t)(c.Subscribe(pulsar.ConsumerOptions{Topic: "avro", SubscriptionName: "s", Schema: schema}))
+	consumer := testkit.Must[pulsar.Consumer](t)(c.Subscribe(pulsar.ConsumerOptions{
+		Topic: "avro", SubscriptionName: "s", Schema: schema,
+	}))
 	b.run(0, line, "produce", "avro", "--key", "k", "-p", "a=b=c")
 	m, got := testkit.Must[pulsar.Message](t)(consumer.Receive(testkit.Deadline(t, time.Minute))), order{}
-	if err := m.GetSchemaValue(&got); err != nil || got != (order{1<<62 + 1, "tea"}) || m.Key() != "k" || m.Properties()["a"] != "b=c" {
+	err := m.GetSchemaValue(&got)
+	if err != nil || got != (order{1<<62 + 1, "tea"}) || m.Key() != "k" || m.Properties()["a"] != "b=c" {
 		t.Errorf("the client got %v, key %q, %v: %v", got, m.Key(), m.Properties(), err)
 	}
 	b.fails(6, "subscriptions show", "consume", "avro", "s")
 	b.fails(6, "--force", "subscriptions", "delete", "avro", "s", "--yes")
 	b.fails(6, "--force", "topics", "delete", "avro", "--yes")
 
-	testkit.AllSucceed(t, os.WriteFile(filepath.Join(b.dir, "copy.json"), []byte("\uFEFF"+b.ok("schemas", "show", "avro", "-o", "json")), 0o600))
+	testkit.AllSucceed(t,
+		os.WriteFile(filepath.Join(b.dir, "copy.json"), []byte("\uFEFF"+b.ok("schemas", "show", "avro", "-o", "json")), 0o600))
 	b.ok("schemas", "add", "copy", "copy.json")
 	b.prints(b.ok("schemas", "show", "avro"), "schemas", "show", "copy", "0")
 	b.ok("schemas", "delete", "copy", "--yes")
 	b.fails(3, "schemas list", "schemas", "show", "copy")
 
-	chunking := testkit.Must[pulsar.Producer](t)(c.CreateProducer(pulsar.ProducerOptions{Topic: "chunks", DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: 100}))
+	chunking := testkit.Must[pulsar.Producer](t)(c.CreateProducer(pulsar.ProducerOptions{
+		Topic: "chunks", DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: 100,
+	}))
 	for _, letter := range []string{"a", "b"} {
-		testkit.Must[pulsar.MessageID](t)(chunking.Send(t.Context(), &pulsar.ProducerMessage{Payload: []byte(strings.Repeat(letter, 1000))}))
+		testkit.Must[pulsar.MessageID](t)(chunking.Send(t.Context(), &pulsar.ProducerMessage{
+			Payload: []byte(strings.Repeat(letter, 1000)),
+		}))
 	}
 	b.prints(strings.Repeat("b", 1000)+"\n", "tail", "chunks", "--last", "1")
 }
 
 // The topic ends with entries that no consumer gets, so the commands must find its end without them.
 func testTransactions(t *testing.T, b broker) {
-	c := testkit.Must[pulsar.Client](t)(pulsar.NewClient(pulsar.ClientOptions{URL: b.url, EnableTransaction: true, Logger: log.DefaultNopLogger()}))
+	c := testkit.Must[pulsar.Client](t)(pulsar.NewClient(pulsar.ClientOptions{
+		URL: b.url, EnableTransaction: true, Logger: log.DefaultNopLogger(),
+	}))
 	defer c.Close()
 	b.ok("subscriptions", "create", "ledger", "s")
 	producer := testkit.Must[pulsar.Producer](t)(c.CreateProducer(pulsar.ProducerOptions{Topic: "ledger"}))
@@ -286,9 +303,11 @@ func testTransactions(t *testing.T, b broker) {
 }
 
 func testKafkaGroup(t *testing.T, b broker) {
-	c := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(b.kafka), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("records")))
+	c := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(b.kafka), kgo.AllowAutoTopicCreation(),
+		kgo.DefaultProduceTopic("records")))
 	defer c.Close()
-	testkit.AllSucceed(t, c.ProduceSync(t.Context(), kgo.StringRecord("1"), kgo.StringRecord("2"), kgo.KeyStringRecord("k", "3")).FirstErr())
+	testkit.AllSucceed(t,
+		c.ProduceSync(t.Context(), kgo.StringRecord("1"), kgo.StringRecord("2"), kgo.KeyStringRecord("k", "3")).FirstErr())
 	var offsets kadm.Offsets
 	offsets.AddOffset("records", 0, 1, -1)
 	testkit.AllSucceed(t, kadm.NewClient(c).CommitAllOffsets(t.Context(), "readers", offsets))
@@ -307,9 +326,13 @@ func testBacklogs(t *testing.T, b broker) {
 	for _, c := range []struct {
 		command string
 		backlog int
-	}{{"skip queue s 1", 3}, {"reset queue s --to " + id, 1}, {"reset queue s --to earliest", 4}, {"reset queue s --to latest", 0}, {"reset queue s --to 2000-01-01", 4}} {
+	}{
+		{"skip queue s 1", 3}, {"reset queue s --to " + id, 1}, {"reset queue s --to earliest", 4}, {"reset queue s --to latest", 0},
+		{"reset queue s --to 2000-01-01", 4},
+	} {
 		args, before := strings.Fields("subscriptions "+c.command), b.backlog("queue", "s")
-		if b.fails(2, "add --yes", args...); b.backlog("queue", "s") != before {
+		b.fails(2, "add --yes", args...)
+		if b.backlog("queue", "s") != before {
 			t.Fatalf("%s has acted without --yes", c.command)
 		}
 		if got := decoded[struct{ Backlog int }](b.user, append(args, "--yes")...).Backlog; got != c.backlog {
@@ -325,14 +348,17 @@ func testBacklogs(t *testing.T, b broker) {
 // Each policy that the broker lists is set to something else, read back, and removed, on each level that has it.
 func testEveryPolicy(t *testing.T, b broker) {
 	values := map[string]string{
-		"retention": "time=7d size=unlimited", "message-ttl": "1h30m", "backlog-size": "limit=500MB action=evict", "backlog-age": "limit=2d action=refuse",
+		"retention": "time=7d size=unlimited", "message-ttl": "1h30m", "backlog-size": "limit=500MB action=evict",
+		"backlog-age":             "limit=2d action=refuse",
 		"subscription-expiration": "30d", "inactive-topics": "delete=off after=5m when=caught-up", "compaction-threshold": "100MiB",
 		"publish-rate": "messages=1000 bytes=unlimited", "dispatch-rate": "messages=5 bytes=1MB per=2s beyond-publishing=on",
-		"subscription-dispatch-rate": "messages=unlimited bytes=1KiB per=1s", "subscribe-rate": "times=9 per=1m", "max-message-size": "1MiB",
-		"deduplication": "on", "deduplication-snapshot-interval": "5s", "delayed-delivery": "active=on tick=50ms max=1h",
+		"subscription-dispatch-rate": "messages=unlimited bytes=1KiB per=1s", "subscribe-rate": "times=9 per=1m",
+		"max-message-size": "1MiB",
+		"deduplication":    "on", "deduplication-snapshot-interval": "5s", "delayed-delivery": "active=on tick=50ms max=1h",
 		"auto-topic-creation": "allow=on partitions=3", "auto-subscription-creation": "off", "subscription-types": "shared,key-shared",
-		"subscription-auth-mode": "prefix", "encryption-required": "on", "schema-compatibility": "backward-transitive", "schema-auto-update": "off",
-		"schema-validation": "on", "replicator-dispatch-rate": "messages=7 bytes=unlimited per=1s",
+		"subscription-auth-mode": "prefix", "encryption-required": "on", "schema-compatibility": "backward-transitive",
+		"schema-auto-update": "off",
+		"schema-validation":  "on", "replicator-dispatch-rate": "messages=7 bytes=unlimited per=1s",
 	}
 	type row struct{ Name, Text, Level string }
 	b.ok("topics", "create", "public/policies/t")
@@ -340,7 +366,8 @@ func testEveryPolicy(t *testing.T, b broker) {
 		before, set := decoded[[]row](b.user, "policies", "list", scope), map[string]string{}
 		for _, r := range before {
 			value := cmp.Or(values[r.Name], "7")
-			out, err := b.command(append([]string{"policies", "set", scope, r.Name, "--yes"}, strings.Fields(value)...)...).CombinedOutput()
+			out, err := b.command(append([]string{"policies", "set", scope, r.Name, "--yes"}, strings.Fields(value)...)...).
+				CombinedOutput()
 			if err == nil {
 				set[r.Name] = value
 			} else if !strings.Contains(string(out), "a "+level+" has no policy") {
@@ -359,7 +386,8 @@ func testEveryPolicy(t *testing.T, b broker) {
 			t.Errorf("%d policies of the %s were set and removed: from\n%v to\n%v", len(set), level, before, after)
 		}
 	}
-	b.prints("Set retention of public/policies to time=1d size=unlimited.\n", "policies", "set", "public/policies", "retention", "1 day")
+	b.prints("Set retention of public/policies to time=1d size=unlimited.\n", "policies", "set", "public/policies",
+		"retention", "1 day")
 	b.fails(2, "from time=1d size=unlimited to time=1d size=1GiB", "policies", "set", "public/policies/t", "retention", "size=1G")
 	b.fails(2, "from time=1d size=unlimited to off", "policies", "unset", "public/policies", "retention")
 }
@@ -388,7 +416,9 @@ func testDeletions(t *testing.T, b broker) {
 func testCompletion(t *testing.T, b broker) {
 	b.ok("topics", "create", "public/complete/one", "public/complete/$(two)", "public/complete/\x1b[2J")
 	b.ok("subscriptions", "create", "public/complete/one", "billing")
-	testkit.AwaitTrue(t, "the topic is offered", func() bool { return b.ok("__complete", "tail", "public/compl") == "public/complete/one\n:4\n" })
+	testkit.AwaitTrue(t, "the topic is offered", func() bool {
+		return b.ok("__complete", "tail", "public/compl") == "public/complete/one\n:4\n"
+	})
 	b.prints("one\n:4\n", "__complete", "-n", "public/complete", "consume", "on")
 	b.prints("billing\n:4\n", "__complete", "subscriptions", "clear", "public/complete/one", "")
 	b.prints("action=hold\naction=refuse\naction=evict\n:4\n", "__complete", "policies", "set", "t", "backlog-size", "action=")

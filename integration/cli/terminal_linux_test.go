@@ -43,8 +43,10 @@ func testTerminal(t *testing.T, b broker) {
 	b.ok("subscriptions", "create", topic, escapes)
 	b.ok("produce", topic, "--key", escapes, "--property", escapes+"="+escapes, escapes)
 	for command, code := range map[string]int{
-		"tail @ --verbose -K =": 0, "tail @ -o json": 0, "topics list -n public/terminal": 0, "topics list -n public/terminal -o json": 0, "topics show @": 0,
-		"topics stats @": 0, "subscriptions list @": 0, "top -n public/terminal --count 1": 0, "subscriptions show @ missing": 3, "produce @ m": 0,
+		"tail @ --verbose -K =": 0, "tail @ -o json": 0, "topics list -n public/terminal": 0,
+		"topics list -n public/terminal -o json": 0, "topics show @": 0,
+		"topics stats @": 0, "subscriptions list @": 0, "top -n public/terminal --count 1": 0,
+		"subscriptions show @ missing": 3, "produce @ m": 0,
 	} {
 		_, wait := b.onTerminal(strings.Fields(strings.Replace(command, "@", topic, 1))...)
 		shown := strings.ReplaceAll(wait(code), "\r\x1b[K", "") // that of progress

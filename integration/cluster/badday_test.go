@@ -23,7 +23,9 @@ func TestPortTaken(t *testing.T) {
 	l := testkit.Must[net.Listener](t)(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
 	port := l.Addr().(*net.TCPAddr).Port
-	p, _, err := harness.NewStandalone(harness.Options{Bin: *testkit.BinDir, Dir: testkit.WorkDir(t), BrokerSets: []string{fmt.Sprint("brokerServicePort=", port)}})
+	p, _, err := harness.NewStandalone(harness.Options{
+		Bin: *testkit.BinDir, Dir: testkit.WorkDir(t), BrokerSets: []string{fmt.Sprint("brokerServicePort=", port)},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +33,9 @@ func TestPortTaken(t *testing.T) {
 }
 
 func TestUnknownSettingIsNamed(t *testing.T) {
-	p, _, err := harness.NewStandalone(harness.Options{Bin: *testkit.BinDir, Dir: testkit.WorkDir(t), BrokerSets: []string{"brokerServicePrt=1"}})
+	p, _, err := harness.NewStandalone(harness.Options{
+		Bin: *testkit.BinDir, Dir: testkit.WorkDir(t), BrokerSets: []string{"brokerServicePrt=1"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +50,8 @@ func TestBookieRefusesForeignAndUnpreparedData(t *testing.T) {
 	b := c.Bookies[0]
 	data := b.Args[3]
 
-	again := exec.Command(b.Args[0], "init", "--data", data, "--id", "bookie-1", "--cluster-id", "other", "--members", "bookie-1=127.0.0.1:1")
+	again := exec.Command(b.Args[0], "init", "--data", data, "--id", "bookie-1", "--cluster-id", "other", "--members",
+		"bookie-1=127.0.0.1:1")
 	out, err := again.CombinedOutput()
 	if err == nil {
 		t.Errorf("init over existing state succeeded: %s", out)

@@ -44,7 +44,9 @@ func TestBalance(t *testing.T) {
 	awaitEven(ctx, t, c.Brokers, logs)
 
 	// The leader, unless it is the one that the client asks for lookups.
-	leaver := max(1, slices.IndexFunc(c.Brokers, func(p *harness.Proc) bool { return testkit.MetricSum(t, p, "geminga_broker_load_leader") == 1 }))
+	leaver := max(1, slices.IndexFunc(c.Brokers, func(p *harness.Proc) bool {
+		return testkit.MetricSum(t, p, "geminga_broker_load_leader") == 1
+	}))
 	owned := int(testkit.MetricSum(t, c.Brokers[leaver], "geminga_broker_bundle_count"))
 	testkit.AllSucceed(t, c.Brokers[leaver].Term(time.Minute))
 	awaitEven(ctx, t, slices.Delete(slices.Clone(c.Brokers), leaver, leaver+1), logs)
@@ -83,14 +85,19 @@ func publishSkewed(ctx context.Context, t *testing.T, client pulsar.Client) (log
 		}
 		all.Go(func() { publishAtRate(ctx, running.Done(), log, producers[i], rate, every) })
 	}
-	stop = func() { cancel(); all.Wait() }
+	stop = func() {
+		cancel()
+		all.Wait()
+	}
 	t.Cleanup(cancel)
 	testkit.Wait(ctx, 3*time.Second)
 	return logs, stop
 }
 
 // publishAtRate sends what is due at each tick and waits for its receipts, so it makes up for a pause.
-func publishAtRate(ctx context.Context, stop <-chan struct{}, log *workload.Log, producer pulsar.Producer, rate float64, every time.Duration) {
+func publishAtRate(
+	ctx context.Context, stop <-chan struct{}, log *workload.Log, producer pulsar.Producer, rate float64, every time.Duration,
+) {
 	tick, began, sent := time.NewTicker(every), time.Now(), uint64(0)
 	defer tick.Stop()
 	for {
@@ -112,7 +119,8 @@ func sharesOf(t *testing.T, brokers []*harness.Proc, logs []*workload.Log) []flo
 	for i, p := range brokers {
 		open := testkit.MustAdmin(t, p, "GET", "broker-stats/topics", "")
 		for _, log := range logs {
-			if n := float64(log.Acked.Load()); strings.Contains(open, `"`+log.Topic+`"`) {
+			n := float64(log.Acked.Load())
+			if strings.Contains(open, `"`+log.Topic+`"`) {
 				shares[i], total, found = shares[i]+n, total+n, found+1
 			}
 		}
@@ -135,7 +143,8 @@ func awaitEven(ctx context.Context, t *testing.T, brokers []*harness.Proc, logs 
 		even := shares != nil && slices.Max(shares) <= 1.3 && slices.Min(shares) >= 0.7
 		switch {
 		case even && took >= *testkit.BalancePhase:
-			t.Logf("%d brokers: %.3f of the mean; last seen outside 0.7 to 1.3 after %v", len(brokers), shares, lastUneven.Round(time.Second))
+			t.Logf("%d brokers: %.3f of the mean; last seen outside 0.7 to 1.3 after %v", len(brokers), shares,
+				lastUneven.Round(time.Second))
 			return
 		case took > 3**testkit.BalancePhase:
 			t.Fatalf("%d brokers: %.3f of the mean after %v", len(brokers), shares, took)
@@ -161,7 +170,8 @@ func checkCoolDowns(t *testing.T, c *harness.Cluster, coolDown time.Duration) (e
 			if json.Unmarshal([]byte(line), &m) != nil || m.Bundle == "" || m.Reason == "" {
 				continue
 			}
-			if events[m.Msg+": "+m.Reason]++; m.Msg == "bundle moved" && m.Reason != "shutdown" {
+			events[m.Msg+": "+m.Reason]++
+			if m.Msg == "bundle moved" && m.Reason != "shutdown" {
 				m.low, m.high, _ = strings.Cut(m.Bundle[strings.LastIndexByte(m.Bundle, '/')+1:], "_")
 				moves = append(moves, m)
 			}

@@ -68,7 +68,8 @@ func (b *books) findLocked(format string, args ...any) {
 func (b *books) begin(teller, order string) (number int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.transfers = append(b.transfers, transfer{teller: teller, order: order}); order != "" {
+	b.transfers = append(b.transfers, transfer{teller: teller, order: order})
+	if order != "" {
 		b.ordersTaken++
 	}
 	return len(b.transfers) - 1
@@ -118,7 +119,8 @@ func (b *books) see(a *auditor, place string, message []byte) {
 	case l.transfer == 0:
 		a.marks[l.amount]++
 	case b.transfers[l.transfer].outcome == underWay:
-		b.findLocked("%s has read transfer %d of %s at %s, which is open or aborted", a.name, l.transfer, b.transfers[l.transfer].teller, place)
+		b.findLocked("%s has read transfer %d of %s at %s, which is open or aborted", a.name, l.transfer,
+			b.transfers[l.transfer].teller, place)
 	default:
 		a.legs[l.transfer] = append(a.legs[l.transfer], l)
 		for _, each := range b.auditors {
@@ -181,7 +183,8 @@ func (b *books) checkOrders(sent int, waiting map[string]bool) {
 
 func (b *books) await(ctx context.Context, condition func() bool) (met bool) {
 	for ctx.Err() == nil {
-		if b.locked(func() { met = condition() }); met {
+		b.locked(func() { met = condition() })
+		if met {
 			break
 		}
 		testkit.Wait(ctx, 10*time.Millisecond)

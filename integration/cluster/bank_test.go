@@ -39,8 +39,8 @@ const (
 	forgetsToAck     bankFault = "forgets to acknowledge"
 )
 
-// bank has tellers of both protocols, who move amounts between the same accounts, and auditors of both. Pulsar's tellers take an order
-// from a subscription for each transfer, and acknowledge it in the transaction.
+// bank has tellers of both protocols, who move amounts between the same accounts, and auditors of both. Pulsar's tellers take an
+// order from a subscription for each transfer, and acknowledge it in the transaction.
 type bank struct {
 	*books
 	t      *testing.T
@@ -60,7 +60,9 @@ type bank struct {
 
 func bankSettings(t *testing.T) (kafka string, sets []string) {
 	kafka = testkit.Must[string](t)(harness.FreeAddr())
-	return kafka, []string{"kafkaListeners=PLAINTEXT://" + kafka, "transactionCoordinatorEnabled=true", "brokerDeduplicationEnabled=true"}
+	return kafka, []string{
+		"kafkaListeners=PLAINTEXT://" + kafka, "transactionCoordinatorEnabled=true", "brokerDeduplicationEnabled=true",
+	}
 }
 
 // TestBank kills brokers and bookies, and moves topics and coordinators, under transactions of both protocols.
@@ -106,9 +108,11 @@ func TestBank(t *testing.T) {
 		faults[n%len(faults)]()
 		over := time.Now()
 		b.awaitCommits(ctx, 5)
-		t.Logf("fault %d took %v; all tellers commit again %v later", n, testkit.Round(over.Sub(began)), testkit.Round(time.Since(over)))
+		t.Logf("fault %d took %v; all tellers commit again %v later", n, testkit.Round(over.Sub(began)),
+			testkit.Round(time.Since(over)))
 	}
-	if b.settle(ctx); len(b.findings) > 0 {
+	b.settle(ctx)
+	if len(b.findings) > 0 {
 		t.Error(strings.Join(b.findings, "\n"))
 	}
 	t.Logf("%d faults, %d audits, %d transfers of which %d are committed; commits that tellers were told of: %v",
@@ -122,7 +126,8 @@ func TestBankNoticesMistakes(t *testing.T) {
 	p, url := testkit.StartStandalone(t, append(sets, "defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1")...)
 	var all sync.WaitGroup
 	for fault, finding := range map[bankFault]string{
-		readsUncommitted: "open or aborted", losesALeg: "the sum is wrong", losesATransfer: "misses transfer", forgetsToAck: "was carried out",
+		readsUncommitted: "open or aborted", losesALeg: "the sum is wrong", losesATransfer: "misses transfer",
+		forgetsToAck: "was carried out",
 	} {
 		all.Go(func() {
 			t.Run(string(fault), func(t *testing.T) {
@@ -130,7 +135,8 @@ func TestBankNoticesMistakes(t *testing.T) {
 				ctx := testkit.Deadline(t, 2*time.Minute)
 				b.open(ctx)
 				b.awaitCommits(ctx, 5)
-				if b.settle(ctx); !slices.ContainsFunc(b.findings, func(f string) bool { return strings.Contains(f, finding) }) {
+				b.settle(ctx)
+				if !slices.ContainsFunc(b.findings, func(f string) bool { return strings.Contains(f, finding) }) {
 					t.Errorf("the findings are %q", b.findings)
 				}
 			})
@@ -153,7 +159,8 @@ func (*bank) partition(topic string) string {
 }
 
 func (b *bank) kafkaClient(options ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(options, kgo.SeedBrokers(b.seeds...), kgo.ProducerLinger(0), kgo.MetadataMinAge(100*time.Millisecond),
+	return kgo.NewClient(append(options, kgo.SeedBrokers(b.seeds...), kgo.ProducerLinger(0),
+		kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }), kgo.FetchMaxWait(500*time.Millisecond))...)
 }
 
@@ -207,7 +214,8 @@ func (b *bank) open(ctx context.Context) {
 // sendOrders keeps ahead of the tellers. Each order is an entry of its own, which is what the Go client acknowledges.
 func (b *bank) sendOrders(ctx, open context.Context) {
 	for ; b.await(open, func() bool { return b.orders < b.ordersTaken+50 }); b.orders++ {
-		if err := b.marker.ProduceSync(ctx, &kgo.Record{Topic: b.name + "-orders", Value: fmt.Append(nil, b.orders)}).FirstErr(); err != nil {
+		err := b.marker.ProduceSync(ctx, &kgo.Record{Topic: b.name + "-orders", Value: fmt.Append(nil, b.orders)}).FirstErr()
+		if err != nil {
 			b.t.Errorf("order %d: %v", b.orders, err)
 			return
 		}
@@ -235,7 +243,9 @@ func (b *bank) startAuditors(ctx context.Context, prefix string) {
 	}
 	ofPulsar, ofKafka := b.newAuditor(prefix+"Pulsar's reader"), b.newAuditor(prefix+"Kafka's consumer")
 	for _, topic := range b.accounts() {
-		reader := testkit.Must[pulsar.Reader](t)(client.CreateReader(pulsar.ReaderOptions{Topic: b.partition(topic), StartMessageID: pulsar.EarliestMessageID()}))
+		reader := testkit.Must[pulsar.Reader](t)(client.CreateReader(pulsar.ReaderOptions{
+			Topic: b.partition(topic), StartMessageID: pulsar.EarliestMessageID(),
+		}))
 		t.Cleanup(reader.Close)
 		go func() {
 			for m, err := reader.Next(ctx); err == nil; m, err = reader.Next(ctx) {
@@ -286,7 +296,9 @@ func (b *bank) makeTransfer(teller string, tx tellersTransaction) error {
 }
 
 func (b *bank) pulsarSession(ctx, open context.Context, teller string) error {
-	client, err := pulsar.NewClient(pulsar.ClientOptions{URL: b.url, EnableTransaction: true, OperationTimeout: bankTimeout, Logger: plog.DefaultNopLogger()})
+	client, err := pulsar.NewClient(pulsar.ClientOptions{
+		URL: b.url, EnableTransaction: true, OperationTimeout: bankTimeout, Logger: plog.DefaultNopLogger(),
+	})
 	if err != nil {
 		return err
 	}
@@ -294,7 +306,9 @@ func (b *bank) pulsarSession(ctx, open context.Context, teller string) error {
 	orders, err := b.subscribeToOrders(client)
 	producers := make([]pulsar.Producer, bankAccounts)
 	for i := 0; i < bankAccounts && err == nil; i++ {
-		producers[i], err = client.CreateProducer(pulsar.ProducerOptions{Topic: b.partition(b.account(i)), DisableBatching: true, SendTimeout: bankTimeout})
+		producers[i], err = client.CreateProducer(pulsar.ProducerOptions{
+			Topic: b.partition(b.account(i)), DisableBatching: true, SendTimeout: bankTimeout,
+		})
 	}
 	for ; err == nil && open.Err() == nil; testkit.Wait(open, bankPause) {
 		var order pulsar.Message
@@ -305,7 +319,10 @@ func (b *bank) pulsarSession(ctx, open context.Context, teller string) error {
 	return err
 }
 
-func (b *bank) carryOut(ctx context.Context, teller string, client pulsar.Client, producers []pulsar.Producer, orders pulsar.Consumer, order pulsar.Message) error {
+func (b *bank) carryOut(
+	ctx context.Context, teller string, client pulsar.Client, producers []pulsar.Producer, orders pulsar.Consumer,
+	order pulsar.Message,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*bankTimeout)
 	defer cancel()
 	tx, err := client.NewTransaction(bankTimeout)
@@ -357,12 +374,14 @@ func (b *bank) awaitCommits(ctx context.Context, n int) {
 	}
 }
 
-// settle stops the tellers, and waits until no transaction is open. Then new auditors read everything once more, and the orders are counted.
+// settle stops the tellers, and waits until no transaction is open. Then new auditors read everything once more, and the orders
+// are counted.
 func (b *bank) settle(ctx context.Context) {
 	b.close()
 	b.working.Wait()
 	for open := b.openTransactions(ctx); open != "[]"; open = b.openTransactions(ctx) {
-		if testkit.Wait(ctx, 50*time.Millisecond); ctx.Err() != nil {
+		testkit.Wait(ctx, 50*time.Millisecond)
+		if ctx.Err() != nil {
 			b.t.Fatalf("transactions stay open: %s", open)
 		}
 	}
@@ -393,7 +412,8 @@ func (b *bank) openTransactions(ctx context.Context) string {
 	}
 	path := "/admin/v3/transactions/pendingAckStats/public/default/" + b.name + "-orders-partition-0/tellers"
 	var acks struct{ OngoingTxnSize *int }
-	if _, body := testkit.Ask(ctx, b.t, "GET", b.broker.HTTP, path); json.Unmarshal([]byte(body), &acks) != nil || acks.OngoingTxnSize == nil || *acks.OngoingTxnSize > 0 {
+	if _, body := testkit.Ask(ctx, b.t, "GET", b.broker.HTTP, path); json.Unmarshal([]byte(body), &acks) != nil ||
+		acks.OngoingTxnSize == nil || *acks.OngoingTxnSize > 0 {
 		open = append(open, body)
 	}
 	return fmt.Sprint(open)

@@ -41,7 +41,8 @@ func TestClustersStayApart(t *testing.T) {
 				t.Fatalf("%s names %s as the owner of %s", c.URLs[0], owner, topic)
 			}
 		}
-		producer := testkit.Must[pulsar.Producer](t)(testkit.NewClient(t, c.URLs[0]).CreateProducer(pulsar.ProducerOptions{Topic: testkit.TopicName(t)}))
+		producer := testkit.Must[pulsar.Producer](t)(
+			testkit.NewClient(t, c.URLs[0]).CreateProducer(pulsar.ProducerOptions{Topic: testkit.TopicName(t)}))
 		if _, err := producer.Send(ctx, &pulsar.ProducerMessage{Payload: []byte("x")}); err != nil {
 			t.Errorf("%s: %v", c.URLs[0], err)
 		}

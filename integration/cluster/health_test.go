@@ -35,7 +35,8 @@ func producerIsRefused(t *testing.T, client pulsar.Client, topic, reason string)
 	t.Helper()
 	began := time.Now()
 	_, err := client.CreateProducer(pulsar.ProducerOptions{Topic: topic})
-	if t.Logf("a new producer, after %v: %v", testkit.Round(time.Since(began)), err); err == nil || !strings.Contains(err.Error(), reason) {
+	t.Logf("a new producer, after %v: %v", testkit.Round(time.Since(began)), err)
+	if err == nil || !strings.Contains(err.Error(), reason) {
 		t.Errorf("the client is not told %q", reason)
 	}
 }
@@ -91,8 +92,10 @@ func TestFrozenBookiesAreNamed(t *testing.T) {
 		t.Errorf("a lookup is told: %s", text)
 	}
 	testkit.SaysNotReady(ctx, t, bookie, "the metadata group has no leader")
-	testkit.SaysNotReady(ctx, t, broker, "cannot create a ledger: the metadata group has no leader.*no answer from bookie-2, bookie-3")
-	hasSeries(ctx, t, bookie, `geminga_bookie_leaderless_groups{bookie="bookie-1"} 4`, `geminga_cluster_members{role="bookie",state="gone"} 2`)
+	testkit.SaysNotReady(ctx, t, broker,
+		"cannot create a ledger: the metadata group has no leader.*no answer from bookie-2, bookie-3")
+	hasSeries(ctx, t, bookie, `geminga_bookie_leaderless_groups{bookie="bookie-1"} 4`,
+		`geminga_cluster_members{role="bookie",state="gone"} 2`)
 	hasSeries(ctx, t, broker, "geminga_bookieclient_writable 0", `geminga_bookieclient_bookies{state="silent"} 2`)
 	loggedOnce(t, broker, before, "no ledger can be created")
 

@@ -17,8 +17,8 @@ import (
 	"geminga/integration/internal/workload"
 )
 
-// TestMoves passes a topic from broker to broker under a producer and a consumer. Nothing is lost, stored or delivered twice or reordered,
-// and the client follows without a lookup.
+// TestMoves passes a topic from broker to broker under a producer and a consumer. Nothing is lost, stored or delivered twice or
+// reordered, and the client follows without a lookup.
 func TestMoves(t *testing.T) {
 	t.Parallel()
 	ctx := testkit.Deadline(t, 2**testkit.MovesFor+3*time.Minute)
@@ -29,7 +29,9 @@ func TestMoves(t *testing.T) {
 	testkit.AwaitBrokers(t, c)
 	client, log, seen := testkit.NewClient(t, c.URLs[0]), workload.NewLog(testkit.TopicName(t), 1, 100), workload.NewSeen()
 	consumer := testkit.Must[pulsar.Consumer](t)(client.Subscribe(pulsar.ConsumerOptions{Topic: log.Topic, SubscriptionName: "s"}))
-	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: log.Topic, DisableBatching: true, SendTimeout: -1}))
+	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{
+		Topic: log.Topic, DisableBatching: true, SendTimeout: -1,
+	}))
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	var publishing sync.WaitGroup
@@ -105,7 +107,8 @@ func awaitClients(ctx context.Context, t *testing.T, p *harness.Proc, log *workl
 		testkit.Wait(ctx, 50*time.Millisecond)
 		testkit.AllSucceed(t, ctx.Err())
 		var stats struct{ MsgInCounter, MsgOutCounter int }
-		testkit.AllSucceed(t, json.Unmarshal([]byte(testkit.MustAdmin(t, p, "GET", strings.Replace(log.Topic, "://", "/", 1)+"/stats", "")), &stats))
+		testkit.AllSucceed(t,
+			json.Unmarshal([]byte(testkit.MustAdmin(t, p, "GET", strings.Replace(log.Topic, "://", "/", 1)+"/stats", "")), &stats))
 		arrived = stats.MsgInCounter > 0 && stats.MsgOutCounter > 0
 	}
 	for acked := log.Acked.Load(); log.Acked.Load() <= acked+1; testkit.Wait(ctx, 5*time.Millisecond) {

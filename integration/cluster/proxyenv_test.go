@@ -40,7 +40,8 @@ func TestProxyVariables(t *testing.T) {
 	bookies := strings.ReplaceAll(strings.Join(c.Services(), ","), "127.0.0.1", host)
 	var brokers []*harness.Proc
 	for range 2 {
-		brokers = append(brokers, launchReady(ctx, t, testkit.Must[*harness.Proc](t)(c.NewBroker(named, "metadataStoreUrl=bookied:"+bookies))))
+		brokers = append(brokers,
+			launchReady(ctx, t, testkit.Must[*harness.Proc](t)(c.NewBroker(named, "metadataStoreUrl=bookied:"+bookies))))
 	}
 	testkit.PageShows(ctx, t, brokers[0], "/admin/v2/brokers", http.StatusOK, `","`)
 	client := testkit.NewClient(t, c.URLs[0])

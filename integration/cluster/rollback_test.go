@@ -11,7 +11,8 @@ import (
 	"geminga/integration/internal/testkit"
 )
 
-// A serving cluster is upgraded by half, rolled back, and upgraded wholly. It gets one UUID, and its brokers always see each other.
+// A serving cluster is upgraded by half, rolled back, and upgraded wholly. It gets one UUID, and its brokers always see each
+// other.
 func TestUUIDAcrossUpgradeAndRollback(t *testing.T) {
 	if *testkit.OlderBin == "" {
 		t.Skip("needs -older")
@@ -19,7 +20,8 @@ func TestUUIDAcrossUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
 	ctx := testkit.Deadline(t, 5*time.Minute)
 	c := testkit.Must[*harness.Cluster](t)(harness.NewCluster(harness.Options{
-		Bin: *testkit.OlderBin, Dir: testkit.WorkDir(t), Bookies: 3, Brokers: 2, BrokerSets: []string{"brokerDeduplicationEnabled=true"},
+		Bin: *testkit.OlderBin, Dir: testkit.WorkDir(t), Bookies: 3, Brokers: 2,
+		BrokerSets: []string{"brokerDeduplicationEnabled=true"},
 	}))
 	for _, p := range c.All() {
 		launch(t, p)

@@ -31,19 +31,24 @@ func needsSecure(t *testing.T) {
 // may only produce and consume in public/default.
 func startWithClient(t *testing.T, secure bool) (*harness.Cluster, pulsar.Client) {
 	t.Helper()
-	c := testkit.StartCluster(t, harness.Options{Bookies: 3, Brokers: 2, Secure: secure, BrokerSets: []string{"brokerDeduplicationEnabled=true"}})
+	c := testkit.StartCluster(t, harness.Options{
+		Bookies: 3, Brokers: 2, Secure: secure, BrokerSets: []string{"brokerDeduplicationEnabled=true"},
+	})
 	if !secure {
 		return c, testkit.NewClient(t, c.ServiceURL())
 	}
-	resp := testkit.Must[*http.Response](t)(c.Brokers[0].Client.Post("https://"+c.Brokers[0].HTTP+"/admin/v2/namespaces/public/default/permissions/app",
-		"application/json", strings.NewReader(`["produce","consume"]`)))
-	if resp.Body.Close(); resp.StatusCode != http.StatusNoContent {
+	resp := testkit.Must[*http.Response](t)(
+		c.Brokers[0].Client.Post("https://"+c.Brokers[0].HTTP+"/admin/v2/namespaces/public/default/permissions/app",
+			"application/json", strings.NewReader(`["produce","consume"]`)))
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusNoContent {
 		t.Fatal(resp.Status)
 	}
 	token := testkit.RunDaemon(t, "brokerd", "tokens", "create", "--private-key", c.Secret("clients/token.key"), "--subject", "app")
 	client := testkit.Must[pulsar.Client](t)(pulsar.NewClient(pulsar.ClientOptions{
 		URL: c.ServiceURL(), OperationTimeout: 30 * time.Second, Logger: plog.DefaultNopLogger(),
-		TLSTrustCertsFilePath: c.Secret("clients/ca.pem"), TLSValidateHostname: true, Authentication: pulsar.NewAuthenticationToken(token),
+		TLSTrustCertsFilePath: c.Secret("clients/ca.pem"), TLSValidateHostname: true,
+		Authentication: pulsar.NewAuthenticationToken(token),
 	}))
 	t.Cleanup(client.Close)
 	return c, client
@@ -56,7 +61,8 @@ func handSecrets(t *testing.T, c *harness.Cluster, p *harness.Proc) string {
 	dir := c.Secret(p.Name)
 	os.MkdirAll(dir, 0o700)
 	for _, path := range testkit.Must[[]string](t)(filepath.Glob(c.Secret("cluster/" + kind + "/*"))) {
-		if err := certs.WriteFile(filepath.Join(dir, filepath.Base(path)), testkit.Must[[]byte](t)(os.ReadFile(path)), 0o600); err != nil {
+		err := certs.WriteFile(filepath.Join(dir, filepath.Base(path)), testkit.Must[[]byte](t)(os.ReadFile(path)), 0o600)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -70,7 +70,8 @@ func sendUntilSilent(ctx context.Context, t *testing.T, producer pulsar.Producer
 	t.Helper()
 	for {
 		sent := make(chan error, 1)
-		producer.SendAsync(ctx, &pulsar.ProducerMessage{Payload: []byte("under way")}, func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) { sent <- err })
+		producer.SendAsync(ctx, &pulsar.ProducerMessage{Payload: []byte("under way")},
+			func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) { sent <- err })
 		select {
 		case err := <-sent:
 			if err != nil {

@@ -78,10 +78,12 @@ func TestStrangerAtABrokersAddress(t *testing.T) {
 		t.Run(end, func(t *testing.T) {
 			t.Parallel()
 			ctx := testkit.Deadline(t, time.Minute)
-			ours, theirs := testkit.StartCluster(t, harness.Options{Bookies: 1, Brokers: 2}), testkit.StartCluster(t, harness.Options{Bookies: 1})
+			ours, theirs := testkit.StartCluster(t, harness.Options{Bookies: 1, Brokers: 2}), testkit.StartCluster(t,
+				harness.Options{Bookies: 1})
 			kept, gone := ours.Brokers[0], ours.Brokers[1]
 			testkit.PageShows(ctx, t, kept, "/admin/v2/brokers", http.StatusOK, `","`)
-			stranger := testkit.Must[*harness.Proc](t)(theirs.NewBroker(settingsOf(gone, "brokerServicePort", "webServicePort", "gossipPort")...))
+			stranger := testkit.Must[*harness.Proc](t)(
+				theirs.NewBroker(settingsOf(gone, "brokerServicePort", "webServicePort", "gossipPort")...))
 			stranger.HTTP = gone.HTTP
 			if end == "killed" {
 				gone.Kill()
@@ -121,7 +123,8 @@ func TestStrangerAtABrokersAddress(t *testing.T) {
 func TestStrangerAmongTheBookies(t *testing.T) {
 	t.Parallel()
 	ctx := testkit.Deadline(t, time.Minute)
-	ours, theirs := testkit.StartCluster(t, harness.Options{Bookies: 3}), testkit.StartCluster(t, harness.Options{Bookies: 1, Brokers: 1})
+	ours, theirs := testkit.StartCluster(t, harness.Options{Bookies: 3}), testkit.StartCluster(t,
+		harness.Options{Bookies: 1, Brokers: 1})
 	seeds := "metadataStoreUrl=bookied:" + theirs.Services()[0] + ","
 	b := launchReady(ctx, t, testkit.Must[*harness.Proc](t)(ours.NewBroker(seeds+strings.Join(ours.Services(), ","))))
 	sendOne(ctx, t, testkit.NewClient(t, ours.URLs[0]), "ours")
@@ -139,7 +142,8 @@ func TestStrangerAmongTheBookies(t *testing.T) {
 func TestStrangerAtABookiesAddress(t *testing.T) {
 	t.Parallel()
 	ctx := testkit.Deadline(t, time.Minute)
-	ours, theirs := testkit.StartCluster(t, harness.Options{Bookies: 3, Brokers: 1}), testkit.StartCluster(t, harness.Options{Bookies: 1})
+	ours, theirs := testkit.StartCluster(t, harness.Options{Bookies: 3, Brokers: 1}), testkit.StartCluster(t,
+		harness.Options{Bookies: 1})
 	gone, stranger := ours.Bookies[2], testkit.Must[*harness.Proc](t)(theirs.NewBookie("bookie-4"))
 	launchReady(ctx, t, stranger).Kill()
 	for _, set := range settingsOf(gone, "bookiePort", "gossipPort") {

@@ -32,12 +32,17 @@ func newWebUser(ctx context.Context, t *testing.T, c *harness.Cluster, role stri
 	trust := testkit.Must[*certs.Source](t)(certs.Open(certs.Options{TrustFile: c.Secret("clients/ca.pem")}))
 	t.Cleanup(trust.Close)
 	token := testkit.RunDaemon(t, "brokerd", "tokens", "create", "--private-key", c.Secret("clients/token.key"), "--subject", role)
-	return &webUser{t, ctx, &http.Client{Transport: &http.Transport{DialTLSContext: trust.Dialer(nil)}}, c.Brokers[0], strings.TrimSpace(token)}
+	return &webUser{
+		t, ctx, &http.Client{Transport: &http.Transport{DialTLSContext: trust.Dialer(nil)}}, c.Brokers[0], strings.TrimSpace(token),
+	}
 }
 
 func (u *webUser) call(method, path, body string) (int, string) {
-	req := testkit.Must[*http.Request](u.t)(http.NewRequestWithContext(u.ctx, method, "https://"+u.at.HTTP+path, strings.NewReader(body)))
-	req.Header = http.Header{"Authorization": {"Bearer " + u.token}, "Content-Type": {"application/json"}, "Geminga-Forward": {"true"}}
+	req := testkit.Must[*http.Request](u.t)(http.NewRequestWithContext(u.ctx, method, "https://"+u.at.HTTP+path,
+		strings.NewReader(body)))
+	req.Header = http.Header{
+		"Authorization": {"Bearer " + u.token}, "Content-Type": {"application/json"}, "Geminga-Forward": {"true"},
+	}
 	resp := testkit.Must[*http.Response](u.t)(u.client.Do(req))
 	defer resp.Body.Close()
 	return resp.StatusCode, string(testkit.Must[[]byte](u.t)(io.ReadAll(resp.Body)))
@@ -52,7 +57,8 @@ func (u *webUser) admin(method, path, body string) {
 
 func (u *webUser) socket(path string, want int) *websocket.Conn {
 	u.t.Helper()
-	conn, resp, err := websocket.Dial(u.ctx, "wss://"+u.at.HTTP+"/ws/v2/"+path+"&token="+u.token, &websocket.DialOptions{HTTPClient: u.client})
+	conn, resp, err := websocket.Dial(u.ctx, "wss://"+u.at.HTTP+"/ws/v2/"+path+"&token="+u.token,
+		&websocket.DialOptions{HTTPClient: u.client})
 	if resp == nil || resp.StatusCode != want {
 		u.t.Fatalf("%s: %v, want %d", path, err, want)
 	}
@@ -112,7 +118,8 @@ func (s *numbered) send(n int, during func()) {
 	go func() {
 		var err error
 		for i := first; i < first+n && err == nil; i++ {
-			err = s.producer.Write(s.ctx, websocket.MessageText, fmt.Appendf(nil, `{"payload":%q}`, base64.StdEncoding.EncodeToString([]byte(strconv.Itoa(i)))))
+			err = s.producer.Write(s.ctx, websocket.MessageText,
+				fmt.Appendf(nil, `{"payload":%q}`, base64.StdEncoding.EncodeToString([]byte(strconv.Itoa(i)))))
 		}
 		written <- err
 	}()
@@ -152,7 +159,8 @@ func TestWebSocketsOfASecureCluster(t *testing.T) {
 	const topic, each = webTopic, 500
 	ctx := testkit.Deadline(t, 2*time.Minute)
 	c := testkit.StartCluster(t, harness.Options{Bookies: 1, Brokers: 2, Secure: true, BrokerSets: []string{
-		"webSocketServiceEnabled=true", "brokerDeduplicationEnabled=true", "defaultNumberOfNamespaceBundles=1", "loadBalancerEnabled=false",
+		"webSocketServiceEnabled=true", "brokerDeduplicationEnabled=true", "defaultNumberOfNamespaceBundles=1",
+		"loadBalancerEnabled=false",
 		"logLevel=debug",
 	}})
 	here, there := c.Brokers[0], c.Brokers[1]
@@ -201,8 +209,10 @@ func TestWebSocketsWithCertificates(t *testing.T) {
 	ctx, dir := testkit.Deadline(t, time.Minute), testkit.WorkDir(t)
 	files := dir + "/secrets/broker/"
 	c := testkit.StartCluster(t, harness.Options{Dir: dir, Bookies: 1, Brokers: 2, Secure: true, BrokerSets: []string{
-		"webSocketServiceEnabled=true", "defaultNumberOfNamespaceBundles=1", "loadBalancerEnabled=false", "tlsTrustCertsFilePath=" + files + "ca.pem",
-		"authenticationProviders=AuthenticationProviderTls,AuthenticationProviderToken", "brokerClientAuthenticationPlugin=AuthenticationTls",
+		"webSocketServiceEnabled=true", "defaultNumberOfNamespaceBundles=1", "loadBalancerEnabled=false",
+		"tlsTrustCertsFilePath=" + files + "ca.pem",
+		"authenticationProviders=AuthenticationProviderTls,AuthenticationProviderToken",
+		"brokerClientAuthenticationPlugin=AuthenticationTls",
 		"brokerClientAuthenticationParameters=tlsCertFile:" + files + "broker.pem,tlsKeyFile:" + files + "broker.key",
 	}})
 	root := newWebUser(ctx, t, c, "admin")
@@ -212,7 +222,9 @@ func TestWebSocketsWithCertificates(t *testing.T) {
 		TrustFile: files + "ca.pem", CertFile: c.Secret("clients/app.pem"), KeyFile: c.Secret("clients/app.key"),
 	}))
 	defer own.Close()
-	app := &webUser{t: t, ctx: ctx, at: c.Brokers[0], client: &http.Client{Transport: &http.Transport{DialTLSContext: own.Dialer(nil)}}}
+	app := &webUser{
+		t: t, ctx: ctx, at: c.Brokers[0], client: &http.Client{Transport: &http.Transport{DialTLSContext: own.Dialer(nil)}},
+	}
 	app.socket("reader/"+webTopic+"-other?", http.StatusForbidden)
 	read := receiveNumbers(ctx, app.socket("reader/"+webTopic+"?", 101), 10, false)
 	(&numbered{t: t, ctx: ctx, producer: app.socket("producer/"+webTopic+"?", 101)}).send(10, func() {})

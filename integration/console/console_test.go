@@ -23,10 +23,11 @@ import (
 )
 
 var (
-	browser     = flag.Bool("browser", false, "run the tests that need Node.js and Chromium")
-	manyTopics  = flag.Int("console.topics", 0, "topics of TestConsoleAtScale; 0 skips it")
-	rounds      = flag.Int("console.rounds", 3, "its rounds, of about a minute each")
-	costs       = flag.Bool("console.costs", true, "it also measures what open pages cost the broker, which doubles the time of a round")
+	browser    = flag.Bool("browser", false, "run the tests that need Node.js and Chromium")
+	manyTopics = flag.Int("console.topics", 0, "topics of TestConsoleAtScale; 0 skips it")
+	rounds     = flag.Int("console.rounds", 3, "its rounds, of about a minute each")
+	costs      = flag.Bool("console.costs", true,
+		"it also measures what open pages cost the broker, which doubles the time of a round")
 	screenshots = flag.String("console.screenshots", "", "the directory that TestScreenshots writes to; empty skips it")
 	hold        = flag.Duration("console.hold", 0, "TestScreenshots keeps its cluster this long, to look at by hand")
 )
@@ -100,9 +101,11 @@ func TestTransactions(t *testing.T) {
 	t.Parallel()
 	kafka := testkit.Must[string](t)(harness.FreeAddr())
 	broker, _ := testkit.StartStandalone(t, "transactionCoordinatorEnabled=true", "kafkaListeners=PLAINTEXT://"+kafka)
-	producer := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(kafka), kgo.AllowAutoTopicCreation(), kgo.TransactionalID(markup), kgo.TransactionTimeout(10*time.Minute)))
+	producer := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(kafka), kgo.AllowAutoTopicCreation(),
+		kgo.TransactionalID(markup), kgo.TransactionTimeout(10*time.Minute)))
 	defer producer.Close()
-	testkit.AllSucceed(t, producer.BeginTransaction(), producer.ProduceSync(testkit.Deadline(t, time.Minute), &kgo.Record{Topic: "ledger"}).FirstErr())
+	testkit.AllSucceed(t, producer.BeginTransaction(),
+		producer.ProduceSync(testkit.Deadline(t, time.Minute), &kgo.Record{Topic: "ledger"}).FirstErr())
 	t.Log(runScript(t, "transactions.test.js", broker, facts{"transactionalId": markup}))
 }
 
@@ -115,15 +118,21 @@ func TestProtobuf(t *testing.T) {
 	broker, url := testkit.StartStandalone(t)
 	s := &shop{client: testkit.NewClient(t, url)}
 	const topic = "persistent://public/default/interfaces"
-	sent := &apipb.Api{Name: markup, Methods: []*apipb.Method{{Name: "Observe", ResponseStreaming: true}}, Syntax: typepb.Syntax_SYNTAX_PROTO3}
+	sent := &apipb.Api{
+		Name: markup, Methods: []*apipb.Method{{Name: "Observe", ResponseStreaming: true}}, Syntax: typepb.Syntax_SYNTAX_PROTO3,
+	}
 	schema := pulsar.NewProtoNativeSchemaWithMessage(sent, nil)
-	consumer := testkit.Must[pulsar.Consumer](t)(s.client.Subscribe(pulsar.ConsumerOptions{Topic: topic, SubscriptionName: "s", Schema: schema}))
+	consumer := testkit.Must[pulsar.Consumer](t)(s.client.Subscribe(pulsar.ConsumerOptions{
+		Topic: topic, SubscriptionName: "s", Schema: schema,
+	}))
 	defer consumer.Close()
 	s.send(t, s.producer(t, topic, schema), 1, func(int) *pulsar.ProducerMessage { return &pulsar.ProducerMessage{Value: sent} })
 
 	t.Log(runScript(t, "protobuf.test.js", broker, facts{"name": markup}))
 
-	for _, want := range []*apipb.Api{sent, {Name: "Telescope", Methods: []*apipb.Method{{Name: "Point"}}, Syntax: typepb.Syntax_SYNTAX_EDITIONS}} {
+	for _, want := range []*apipb.Api{
+		sent, {Name: "Telescope", Methods: []*apipb.Method{{Name: "Point"}}, Syntax: typepb.Syntax_SYNTAX_EDITIONS},
+	} {
 		var got apipb.Api
 		m := testkit.Must[pulsar.Message](t)(consumer.Receive(testkit.Deadline(t, time.Minute)))
 		if err := proto.Unmarshal(m.Payload(), &got); err != nil || !proto.Equal(&got, want) {
@@ -142,8 +151,10 @@ func TestRoles(t *testing.T) {
 	}
 	admin := token("admin")
 	broker, _ := testkit.StartStandalone(t, "authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=admin",
-		"authenticationProviders="+provider+"Token,"+provider+"Basic", "tokenSecretKey=file://"+secrets.TokenKey, "basicAuthConf="+secrets.Passwords,
-		"brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken", "brokerClientAuthenticationParameters=token:"+admin)
+		"authenticationProviders="+provider+"Token,"+provider+"Basic", "tokenSecretKey=file://"+secrets.TokenKey,
+		"basicAuthConf="+secrets.Passwords,
+		"brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
+		"brokerClientAuthenticationParameters=token:"+admin)
 	t.Log(runScript(t, "roles.test.js", broker, facts{"admin": admin, "reader": token("reader"), "password": "123456"}))
 }
 

@@ -21,7 +21,8 @@ func TestConsoleAtScale(t *testing.T) {
 	c := testkit.StartCluster(t, harness.Options{Bookies: 1, Brokers: 1})
 	broker := c.Brokers[0]
 	testkit.InParallel(t, *manyTopics-1, func(i int) error {
-		status, answer := testkit.AdminCall(t.Context(), broker, "PUT", fmt.Sprintf("persistent/public/default/device-%05d/subscription/s", i), "")
+		status, answer := testkit.AdminCall(t.Context(), broker, "PUT",
+			fmt.Sprintf("persistent/public/default/device-%05d/subscription/s", i), "")
 		if status/100 != 2 {
 			return fmt.Errorf("%d %s", status, answer)
 		}
@@ -29,6 +30,9 @@ func TestConsoleAtScale(t *testing.T) {
 	})
 	s := &shop{c, testkit.NewClient(t, c.URLs[0])}
 	const busy = "persistent://public/default/orders"
-	keepBusy(t, s.producer(t, busy, pulsar.NewAvroSchema(secondOrder, nil)), s.consumer(t, busy, "warehouse", pulsar.Shared), func(float64) float64 { return 5000 }, order)
-	fmt.Print(runScript(t, "scale.js", broker, facts{"topics": fmt.Sprint(*manyTopics), "rounds": fmt.Sprint(*rounds), "costs": fmt.Sprint(*costs), "pid": fmt.Sprint(broker.PID())}))
+	keepBusy(t, s.producer(t, busy, pulsar.NewAvroSchema(secondOrder, nil)), s.consumer(t, busy, "warehouse", pulsar.Shared),
+		func(float64) float64 { return 5000 }, order)
+	fmt.Print(runScript(t, "scale.js", broker, facts{
+		"topics": fmt.Sprint(*manyTopics), "rounds": fmt.Sprint(*rounds), "costs": fmt.Sprint(*costs), "pid": fmt.Sprint(broker.PID()),
+	}))
 }

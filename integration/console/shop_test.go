@@ -24,7 +24,8 @@ const (
 
 	orderFields = `{"name":"id","type":"long"},{"name":"item","type":"string"},{"name":"quantity","type":"int"},{"name":"price","type":"double"}`
 	firstOrder  = `{"type":"record","name":"Order","fields":[` + orderFields + `]}`
-	secondOrder = `{"type":"record","name":"Order","fields":[` + orderFields + `,{"name":"express","type":"boolean","default":false}]}`
+	secondOrder = `{"type":"record","name":"Order","fields":[` + orderFields +
+		`,{"name":"express","type":"boolean","default":false}]}`
 )
 
 // shop is a cluster of two brokers with something for every page to show.
@@ -39,7 +40,8 @@ func openShop(t *testing.T, bookies int) *shop {
 	var kafka string
 	for range 2 {
 		kafka = testkit.Must[string](t)(harness.FreeAddr())
-		broker := testkit.Must[*harness.Proc](t)(c.NewBroker("kafkaListeners=PLAINTEXT://"+kafka, fmt.Sprint("transactionCoordinatorEnabled=", *screenshots != "")))
+		broker := testkit.Must[*harness.Proc](t)(c.NewBroker("kafkaListeners=PLAINTEXT://"+kafka,
+			fmt.Sprint("transactionCoordinatorEnabled=", *screenshots != "")))
 		c.Brokers = append(c.Brokers, broker)
 		testkit.Restart(testkit.Deadline(t, time.Minute), t, broker)
 	}
@@ -57,7 +59,9 @@ func openShop(t *testing.T, bookies int) *shop {
 		testkit.MustAdmin(t, c.Brokers[0], call[0], call[1], call[2])
 	}
 	s.send(t, s.producer(t, orders, pulsar.NewAvroSchema(firstOrder, nil)), 1, func(int) *pulsar.ProducerMessage {
-		return &pulsar.ProducerMessage{Key: "first", Value: map[string]any{"id": int64(math.MaxInt64), "item": "telescope", "quantity": 1, "price": 499.5}}
+		return &pulsar.ProducerMessage{
+			Key: "first", Value: map[string]any{"id": int64(math.MaxInt64), "item": "telescope", "quantity": 1, "price": 499.5},
+		}
 	})
 	s.send(t, s.producer(t, orders, pulsar.NewAvroSchema(secondOrder, nil)), 8, order)
 	s.send(t, s.producer(t, payments, nil), 120, payment)
@@ -76,19 +80,26 @@ func order(i int) *pulsar.ProducerMessage {
 	items := []string{"eyepiece", "star atlas", "tripod", "solar filter", "binoculars", "red torch"}
 	return &pulsar.ProducerMessage{
 		Key: fmt.Sprint("customer-", 100+i*37%900), Properties: map[string]string{"region": "eu-west"},
-		Value: map[string]any{"id": int64(10_000 + i), "item": items[i*7%len(items)], "quantity": 1 + i%3, "price": float64(12+i*13%90) + 0.5, "express": i%4 == 0},
+		Value: map[string]any{
+			"id": int64(10_000 + i), "item": items[i*7%len(items)], "quantity": 1 + i%3,
+			"price": float64(12+i*13%90) + 0.5, "express": i%4 == 0,
+		},
 	}
 }
 
 func payment(i int) *pulsar.ProducerMessage {
-	return &pulsar.ProducerMessage{Key: fmt.Sprint("card-", i%10), Payload: fmt.Appendf(nil, `{"payment":"p-%03d","cents":%d}`, i, 990+i*130%9000)}
+	return &pulsar.ProducerMessage{
+		Key: fmt.Sprint("card-", i%10), Payload: fmt.Appendf(nil, `{"payment":"p-%03d","cents":%d}`, i, 990+i*130%9000),
+	}
 }
 
 // addOddities makes a topic whose name, subscription, producer and message are markup, with a payload that is no text.
 func (s *shop) addOddities(t *testing.T) {
 	const topic = "persistent://acme/shop/" + markup
 	s.consumer(t, topic, markup+"/b", pulsar.Exclusive)
-	p := testkit.Must[pulsar.Producer](t)(s.client.CreateProducer(pulsar.ProducerOptions{Topic: topic, Name: markup, DisableBatching: true}))
+	p := testkit.Must[pulsar.Producer](t)(s.client.CreateProducer(pulsar.ProducerOptions{
+		Topic: topic, Name: markup, DisableBatching: true,
+	}))
 	s.send(t, p, 2, func(i int) *pulsar.ProducerMessage {
 		if i == 0 {
 			return &pulsar.ProducerMessage{Payload: []byte{0xff, 0xfe, 0, 'A'}}
@@ -103,16 +114,19 @@ func (s *shop) addWest(t *testing.T) {
 	testkit.MustAdmin(t, west, "PUT", "tenants/acme", `{"allowedClusters":["west"]}`)
 	testkit.MustAdmin(t, west, "PUT", "namespaces/acme/shop", "")
 	here := s.cluster.Brokers[0]
-	testkit.MustAdmin(t, here, "PUT", "clusters/west", fmt.Sprintf(`{"serviceUrl":"http://%s","brokerServiceUrl":%q}`, west.HTTP, url))
+	testkit.MustAdmin(t, here, "PUT", "clusters/west",
+		fmt.Sprintf(`{"serviceUrl":"http://%s","brokerServiceUrl":%q}`, west.HTTP, url))
 	testkit.MustAdmin(t, here, "POST", "tenants/acme", `{"adminRoles":["ops"],"allowedClusters":["standalone","west"]}`)
 	testkit.MustAdmin(t, here, "POST", "namespaces/acme/shop/replication", `["standalone","west"]`)
 }
 
 func (s *shop) leaveTransactionOpen(t *testing.T, kafka string) {
-	producer := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(kafka), kgo.AllowAutoTopicCreation(), kgo.TransactionalID("nightly-export"),
+	producer := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(kafka), kgo.AllowAutoTopicCreation(),
+		kgo.TransactionalID("nightly-export"),
 		kgo.TransactionTimeout(10*time.Minute)))
 	t.Cleanup(producer.Close)
-	testkit.AllSucceed(t, producer.BeginTransaction(), producer.ProduceSync(testkit.Deadline(t, time.Minute), &kgo.Record{Topic: "exports"}).FirstErr())
+	testkit.AllSucceed(t, producer.BeginTransaction(),
+		producer.ProduceSync(testkit.Deadline(t, time.Minute), &kgo.Record{Topic: "exports"}).FirstErr())
 }
 
 // startKafkaGroup leaves the group "analytics" 30 records behind on the topic "clicks", with a member that commits nothing.
@@ -132,19 +146,23 @@ func (s *shop) startKafkaGroup(t *testing.T, address string) {
 	if *screenshots != "" {
 		testkit.AllSucceed(t, admin.CommitAllOffsets(ctx, "audit", offsets))
 	}
-	member := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("analytics-1"), kgo.ConsumerGroup("analytics"),
+	member := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("analytics-1"),
+		kgo.ConsumerGroup("analytics"),
 		kgo.ConsumeTopics("clicks"), kgo.DisableAutoCommit()))
 	t.Cleanup(member.Close)
 }
 
 func (s *shop) producer(t *testing.T, topic string, schema pulsar.Schema) pulsar.Producer {
 	// This client names the version of its schema only in batches.
-	return testkit.Must[pulsar.Producer](t)(s.client.CreateProducer(pulsar.ProducerOptions{Topic: topic, Schema: schema, DisableBatching: schema == nil}))
+	return testkit.Must[pulsar.Producer](t)(s.client.CreateProducer(pulsar.ProducerOptions{
+		Topic: topic, Schema: schema, DisableBatching: schema == nil,
+	}))
 }
 
 func (s *shop) consumer(t *testing.T, topic, subscription string, kind pulsar.SubscriptionType) pulsar.Consumer {
 	c := testkit.Must[pulsar.Consumer](t)(s.client.Subscribe(pulsar.ConsumerOptions{
-		Topic: topic, SubscriptionName: subscription, Name: subscription + "-1", Type: kind, SubscriptionInitialPosition: pulsar.SubscriptionPositionEarliest,
+		Topic: topic, SubscriptionName: subscription, Name: subscription + "-1", Type: kind,
+		SubscriptionInitialPosition: pulsar.SubscriptionPositionEarliest,
 	}))
 	t.Cleanup(c.Close)
 	return c
@@ -191,7 +209,10 @@ func wave(mean float64) func(seconds float64) float64 {
 }
 
 // keepBusy sends at a rate, and acknowledges all that comes, until the test ends.
-func keepBusy(t *testing.T, p pulsar.Producer, c pulsar.Consumer, rate func(seconds float64) float64, message func(int) *pulsar.ProducerMessage) {
+func keepBusy(
+	t *testing.T, p pulsar.Producer, c pulsar.Consumer, rate func(seconds float64) float64,
+	message func(int) *pulsar.ProducerMessage,
+) {
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	t.Cleanup(func() {

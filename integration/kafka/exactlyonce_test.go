@@ -21,7 +21,8 @@ func TestIdempotentProducerThroughKills(t *testing.T) {
 	const total = 200_000
 	s, c, ctx := &groupSite{t: t}, testkit.StartCluster(t, harness.Options{Bookies: 3}), testkit.Deadline(t, 3*time.Minute)
 	for range 2 {
-		p := testkit.Must[*harness.Proc](t)(c.NewBroker(s.brokerSets("defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1")...))
+		p := testkit.Must[*harness.Proc](t)(
+			c.NewBroker(s.brokerSets("defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1")...))
 		c.Brokers = append(c.Brokers, p)
 		testkit.Restart(ctx, t, p)
 	}
@@ -36,8 +37,11 @@ func TestIdempotentProducerThroughKills(t *testing.T) {
 	sendUpTo := func(end int) {
 		for ; sent < end; sent++ {
 			offset := int64(sent / groupPartitions)
-			producer.Produce(ctx, &kgo.Record{Topic: "t", Partition: int32(sent % groupPartitions), Value: fmt.Append(nil, offset)}, func(r *kgo.Record, err error) {
-				if confirmed.Add(1); err != nil || r.Offset != offset {
+			producer.Produce(ctx, &kgo.Record{
+				Topic: "t", Partition: int32(sent % groupPartitions), Value: fmt.Append(nil, offset),
+			}, func(r *kgo.Record, err error) {
+				confirmed.Add(1)
+				if err != nil || r.Offset != offset {
 					failed.Do(func() {
 						t.Errorf("message %d of partition %d: offset %d, error %v", offset, r.Partition, r.Offset, err)
 					})
@@ -58,7 +62,8 @@ func TestIdempotentProducerThroughKills(t *testing.T) {
 		sendUpTo(sent + total/8)
 		victim.Kill()
 		t.Logf("killed with %d messages unconfirmed", int64(sent)-confirmed.Load())
-		if testkit.AllSucceed(t, producer.Flush(ctx)); s.committed("g") != int64(round+1) {
+		testkit.AllSucceed(t, producer.Flush(ctx))
+		if s.committed("g") != int64(round+1) {
 			t.Errorf("after kill %d the committed offset is %d", round+1, s.committed("g"))
 		}
 		if round < 2 {

@@ -67,7 +67,8 @@ func (s *groupSite) rebalance(name string, taken int, options []kgo.Opt) {
 	s.awaitShares(6, b)
 	s.fill(name, 5)
 	s.awaitRead(90, a, b)
-	if s.wantNoFailures(a, b); s.committed(name) != 90 {
+	s.wantNoFailures(a, b)
+	if s.committed(name) != 90 {
 		s.t.Errorf("the offsets add up to %d", s.committed(name))
 	}
 }
@@ -90,7 +91,8 @@ func (s *groupSite) staticMembers(name string, options ...kgo.Opt) {
 	again := start("a")
 	s.awaitRead(24, a, again, b)
 	if _, now := again.GroupMetadata(); now != generation || b.partitionsTaken() > taken {
-		s.t.Errorf("the restart has led from generation %d to %d, and taken %d partitions from the other", generation, now, b.partitionsTaken()-taken)
+		s.t.Errorf("the restart has led from generation %d to %d, and taken %d partitions from the other", generation, now,
+			b.partitionsTaken()-taken)
 	}
 	s.wantNoFailures(again, b)
 }
@@ -117,7 +119,9 @@ func (s *groupSite) topicIDs() {
 	testkit.MustAdmin(s.t, s.brokers[0], "PUT", "namespaces/public/other", "")
 	testkit.MustAdmin(s.t, s.brokers[0], "PUT", "persistent/"+name+"/partitions", fmt.Sprint(groupPartitions))
 	id := testkit.Must[kadm.TopicDetails](s.t)(s.admin().ListTopics(s.ctx(), name))[name].ID
-	resp := answerOf[*kmsg.MetadataResponse](s, s.client(), &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{TopicID: id}, {TopicID: [16]byte{1}}}})
+	resp := answerOf[*kmsg.MetadataResponse](s, s.client(), &kmsg.MetadataRequest{
+		Topics: []kmsg.MetadataRequestTopic{{TopicID: id}, {TopicID: [16]byte{1}}},
+	})
 	known, unknown := resp.Topics[0], resp.Topics[1]
 	if resp.Version < 12 || *known.Topic != name || len(known.Partitions) != groupPartitions ||
 		unknown.ErrorCode != kerr.UnknownTopicID.Code || unknown.TopicID != [16]byte{1} {
@@ -156,7 +160,8 @@ func (s *groupSite) administration() {
 	s.wantError("a commit from outside", s.commit("adm", "read", 0, 0), kerr.UnknownMemberID)
 	_, err := admin.DeleteGroup(ctx, "adm")
 	s.wantError("deleting a group with members", err, kerr.NonEmptyGroup)
-	deleted := testkit.Must[kadm.DeleteOffsetsResponses](t)(admin.DeleteOffsets(ctx, "adm", kadm.TopicsSet{"read": {0: {}}, "unread": {0: {}}}))
+	deleted := testkit.Must[kadm.DeleteOffsetsResponses](t)(admin.DeleteOffsets(ctx, "adm",
+		kadm.TopicsSet{"read": {0: {}}, "unread": {0: {}}}))
 	s.wantError("deleting offsets in use", deleted["read"][0], kerr.GroupSubscribedToTopic)
 	if sum := s.committed("adm"); deleted["unread"][0] != nil || sum != 18 {
 		t.Errorf("deleting unused offsets: %v, and %d are left", deleted, sum)
@@ -167,7 +172,8 @@ func (s *groupSite) administration() {
 	_, err = admin.DeleteGroup(ctx, "adm")
 	testkit.AllSucceed(t, left.Error(), err)
 	_, err = admin.DeleteGroup(ctx, "adm")
-	if s.wantError("deleting it again", err, kerr.GroupIDNotFound); s.committed("adm") != 0 {
+	s.wantError("deleting it again", err, kerr.GroupIDNotFound)
+	if s.committed("adm") != 0 {
 		t.Error("a deleted group has offsets")
 	}
 }
@@ -198,7 +204,8 @@ func (s *groupSite) kcatGroups() {
 			s.t.Fatalf("%s, from offset %d: %v: %s", strategy, first, err, out)
 		}
 	}
-	out, err := exec.CommandContext(s.ctx(), "kcat", "-b", s.seeds[0], "-P", "-t", "cat", "-X", "transactional.id=x").CombinedOutput()
+	out, err := exec.CommandContext(s.ctx(), "kcat", "-b", s.seeds[0], "-P", "-t", "cat", "-X",
+		"transactional.id=x").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "transactions are not enabled") {
 		s.t.Errorf("a transactional producer: %v: %s", err, out)
 	}

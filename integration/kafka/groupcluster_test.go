@@ -56,7 +56,8 @@ func TestGroupsOutliveTheirCoordinator(t *testing.T) {
 	s.createTopic("t")
 	groups, generations := map[string][]*groupMember{}, map[*groupMember]string{}
 	for _, name := range []string{"eager", "uniform"} {
-		options := append([]kgo.Opt{kgo.RetryTimeout(time.Minute), kgo.RequestRetries(1000), dialingAny(s.seeds)}, groupStyles[name].options...)
+		options := append([]kgo.Opt{kgo.RetryTimeout(time.Minute), kgo.RequestRetries(1000), dialingAny(s.seeds)},
+			groupStyles[name].options...)
 		groups[name] = []*groupMember{s.member(name, "t", options...), s.member(name, "t", options...)}
 	}
 	for _, members := range groups {
@@ -67,7 +68,8 @@ func TestGroupsOutliveTheirCoordinator(t *testing.T) {
 		s.fill("t", 2)
 		total += 12
 		for name, members := range groups {
-			if s.awaitRead(total, members...); s.committed(name) != int64(total) {
+			s.awaitRead(total, members...)
+			if s.committed(name) != int64(total) {
 				t.Fatalf("after %s, %s has committed %d of %d", after, name, s.committed(name), total)
 			}
 			for _, m := range members {
@@ -88,18 +90,23 @@ func TestGroupsOutliveTheirCoordinator(t *testing.T) {
 		var bundles struct{ Boundaries []string }
 		testkit.AllSucceed(t, json.Unmarshal([]byte(testkit.MustAdmin(t, to, "GET", "namespaces/pulsar/system/bundles", "")), &bundles))
 		for i, high := range bundles.Boundaries[1:] {
-			testkit.AdminCall(s.ctx(), to, "PUT", "namespaces/pulsar/system/"+bundles.Boundaries[i]+"_"+high+"/unload?destinationBroker="+to.HTTP, "")
+			testkit.AdminCall(s.ctx(), to, "PUT",
+				"namespaces/pulsar/system/"+bundles.Boundaries[i]+"_"+high+"/unload?destinationBroker="+to.HTTP, "")
 		}
 	}
-	if moveAll(to); s.coordinator("eager") != to || s.coordinator("uniform") != to {
+	moveAll(to)
+	if s.coordinator("eager") != to || s.coordinator("uniform") != to {
 		t.Fatal("the coordinators have not moved")
 	}
 	goOn("a move")
 
 	testkit.AllSucceed(t, s.commit("idle", "t", 0, 1), s.commit("idle", "t", 1, 0))
-	testkit.AwaitTrue(t, "the lag in the stats", func() bool { return s.backlog(from, "t", "idle") == 7 && s.backlog(from, "t", "eager") == 0 })
+	testkit.AwaitTrue(t, "the lag in the stats", func() bool {
+		return s.backlog(from, "t", "idle") == 7 && s.backlog(from, "t", "eager") == 0
+	})
 	testkit.AwaitTrue(t, "the lag in the metrics", func() bool {
-		return testkit.MetricSum(t, from, "geminga_broker_kafka_group_lag")+testkit.MetricSum(t, to, "geminga_broker_kafka_group_lag") == 7
+		return testkit.MetricSum(t, from, "geminga_broker_kafka_group_lag")+testkit.MetricSum(t, to,
+			"geminga_broker_kafka_group_lag") == 7
 	})
 
 	to.Kill()
@@ -122,6 +129,7 @@ func TestLagShowsOnAClosedTopic(t *testing.T) {
 	testkit.AwaitTrue(t, "the lag in the stats", func() bool { return s.backlog(b, "t", "idle") == 5 })
 	testkit.MustAdmin(t, b, "PUT", "persistent/public/default/t/unload", "")
 	testkit.AwaitTrue(t, "the lag of the closed partitions", func() bool {
-		return testkit.MetricSum(t, b, "geminga_broker_topic_closed_count") == 6 && testkit.MetricSum(t, b, "geminga_broker_kafka_group_lag") == 5
+		return testkit.MetricSum(t, b, "geminga_broker_topic_closed_count") == 6 &&
+			testkit.MetricSum(t, b, "geminga_broker_kafka_group_lag") == 5
 	})
 }

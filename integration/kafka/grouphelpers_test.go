@@ -122,7 +122,8 @@ func (s *groupSite) member(groupID, topic string, options ...kgo.Opt) *groupMemb
 			defer m.mu.Unlock()
 			for topic, indexes := range partitions {
 				for _, i := range indexes {
-					if m.held[fmt.Sprint(topic, "/", i)] = held; !held {
+					m.held[fmt.Sprint(topic, "/", i)] = held
+					if !held {
 						m.taken++
 					}
 				}
@@ -131,7 +132,8 @@ func (s *groupSite) member(groupID, topic string, options ...kgo.Opt) *groupMemb
 		}
 	}
 	m.Client = s.client(append([]kgo.Opt{
-		kgo.ConsumerGroup(groupID), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.HeartbeatInterval(100 * time.Millisecond),
+		kgo.ConsumerGroup(groupID), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		kgo.HeartbeatInterval(100 * time.Millisecond),
 		kgo.OnPartitionsAssigned(note(true)), kgo.OnPartitionsRevoked(note(false)), kgo.OnPartitionsLost(note(false)),
 	}, options...)...)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -141,7 +143,11 @@ func (s *groupSite) member(groupID, topic string, options ...kgo.Opt) *groupMemb
 			m.poll(ctx)
 		}
 	})
-	m.stop = sync.OnceFunc(func() { cancel(); polling.Wait(); m.Close() })
+	m.stop = sync.OnceFunc(func() {
+		cancel()
+		polling.Wait()
+		m.Close()
+	})
 	s.t.Cleanup(m.stop)
 	return m
 }
@@ -195,7 +201,8 @@ func (s *groupSite) awaitRead(total int, members ...*groupMember) {
 		}
 		return len(read) >= total
 	})
-	if slices.Sort(read); len(read) != total || len(slices.Compact(slices.Clone(read))) != total {
+	slices.Sort(read)
+	if len(read) != total || len(slices.Compact(slices.Clone(read))) != total {
 		s.t.Fatalf("want %d different records, got %v", total, read)
 	}
 }

@@ -31,15 +31,20 @@ var groupRequests = map[string]func(s *groupSite, cl *kgo.Client, group string) 
 		return answerOf[*kmsg.HeartbeatResponse](s, cl, &kmsg.HeartbeatRequest{Group: group}).ErrorCode
 	},
 	"LeaveGroup": func(s *groupSite, cl *kgo.Client, group string) int16 {
-		return answerOf[*kmsg.LeaveGroupResponse](s, cl, &kmsg.LeaveGroupRequest{Group: group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: "x"}}}).ErrorCode
+		return answerOf[*kmsg.LeaveGroupResponse](s, cl, &kmsg.LeaveGroupRequest{
+			Group: group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: "x"}},
+		}).ErrorCode
 	},
 	"OffsetCommit": func(s *groupSite, cl *kgo.Client, group string) int16 {
-		return answerOf[*kmsg.OffsetCommitResponse](s, cl, &kmsg.OffsetCommitRequest{Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
-			{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}},
-		}}).Topics[0].Partitions[0].ErrorCode
+		return answerOf[*kmsg.OffsetCommitResponse](s, cl,
+			&kmsg.OffsetCommitRequest{Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+				{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}},
+			}}).Topics[0].Partitions[0].ErrorCode
 	},
 	"OffsetFetch": func(s *groupSite, cl *kgo.Client, group string) int16 {
-		return answerOf[*kmsg.OffsetFetchResponse](s, cl, &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: group, MemberEpoch: -1}}}).Groups[0].ErrorCode
+		return answerOf[*kmsg.OffsetFetchResponse](s, cl, &kmsg.OffsetFetchRequest{
+			Groups: []kmsg.OffsetFetchRequestGroup{{Group: group, MemberEpoch: -1}},
+		}).Groups[0].ErrorCode
 	},
 	"OffsetDelete": func(s *groupSite, cl *kgo.Client, group string) int16 {
 		return answerOf[*kmsg.OffsetDeleteResponse](s, cl, &kmsg.OffsetDeleteRequest{Group: group}).ErrorCode
@@ -56,7 +61,8 @@ var groupRequests = map[string]func(s *groupSite, cl *kgo.Client, group string) 
 		}).ErrorCode
 	},
 	"ConsumerGroupDescribe": func(s *groupSite, cl *kgo.Client, group string) int16 {
-		return answerOf[*kmsg.ConsumerGroupDescribeResponse](s, cl, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}}).Groups[0].ErrorCode
+		return answerOf[*kmsg.ConsumerGroupDescribeResponse](s, cl,
+			&kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}}).Groups[0].ErrorCode
 	},
 }
 
@@ -68,11 +74,17 @@ func answerOf[R kmsg.Response](s *groupSite, cl *kgo.Client, req kmsg.Request) R
 func TestGroupPermissions(t *testing.T) {
 	t.Parallel()
 	const secret = "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2U="
-	root := standaloneForGroups(t, "authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=root", "anonymousUserRole=root",
-		"authenticationProviders=AuthenticationProviderToken", "tokenSecretKey=data:;base64,"+secret, "kafkaProtocolMap=PLAINTEXT:SASL_PLAINTEXT")
+	root := standaloneForGroups(t, "authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=root",
+		"anonymousUserRole=root",
+		"authenticationProviders=AuthenticationProviderToken", "tokenSecretKey=data:;base64,"+secret,
+		"kafkaProtocolMap=PLAINTEXT:SASL_PLAINTEXT")
 	as := func(role string) *groupSite {
 		token := strings.TrimSpace(testkit.RunDaemon(t, "brokerd", "tokens", "create", "-sk", secret, "-s", role))
-		return &groupSite{t: t, brokers: root.brokers, seeds: root.seeds, options: []kgo.Opt{kgo.SASL(plain.Auth{User: role, Pass: token}.AsMechanism())}}
+		return &groupSite{
+			t: t, brokers: root.brokers, seeds: root.seeds, options: []kgo.Opt{
+				kgo.SASL(plain.Auth{User: role, Pass: token}.AsMechanism()),
+			},
+		}
 	}
 	root = as("root")
 	root.createTopic("t")
@@ -94,7 +106,10 @@ func TestGroupPermissions(t *testing.T) {
 		s       *groupSite
 		role    string
 		allowed string // the groups that it may use
-	}{{root, "root", "g mine reserved"}, {both, "both", "g mine reserved"}, {half, "half", "mine"}, {as("producer"), "producer", ""}, {as("stranger"), "stranger", ""}} {
+	}{
+		{root, "root", "g mine reserved"}, {both, "both", "g mine reserved"}, {half, "half", "mine"}, {as("producer"), "producer", ""},
+		{as("stranger"), "stranger", ""},
+	} {
 		cl := c.s.client()
 		listed := testkit.Must[kadm.ListedGroups](t)(kadm.NewClient(cl).ListGroups(c.s.ctx()))
 		if got := strings.Join(listed.Groups(), " "); got != c.allowed {
@@ -107,15 +122,18 @@ func TestGroupPermissions(t *testing.T) {
 					continue // it has no member to stop the requests from changing it
 				}
 				err := kerr.ErrorForCode(send(c.s, cl, group))
-				if denied := errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed); denied == allowed {
+				denied := errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed)
+				if denied == allowed {
 					t.Errorf("%s of %s for %s: %v", name, c.role, group, err)
 				}
 			}
 		}
 	}
 	half.wantError("a commit in another's topic", half.commit("mine", "u", 0, 0), kerr.TopicAuthorizationFailed)
-	root.wantError("the first join of a group", kerr.ErrorForCode(groupRequests["JoinGroup"](root, as("stranger").client(), "new")), kerr.GroupAuthorizationFailed)
-	if both.wantNoFailures(m); m.partitionsTaken() > 0 || both.committed("g") != 6 {
+	root.wantError("the first join of a group", kerr.ErrorForCode(groupRequests["JoinGroup"](root, as("stranger").client(), "new")),
+		kerr.GroupAuthorizationFailed)
+	both.wantNoFailures(m)
+	if m.partitionsTaken() > 0 || both.committed("g") != 6 {
 		t.Error("the group has been disturbed")
 	}
 }

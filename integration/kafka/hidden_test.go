@@ -45,7 +45,9 @@ func TestNoRecordIsHidden(t *testing.T) {
 func (s *groupSite) compactNow(partition string) {
 	s.t.Helper()
 	s.rest("PUT", inDefault+partition+"/compaction", "")
-	testkit.AwaitTrue(s.t, "the compaction", func() bool { return strings.Contains(s.rest("GET", inDefault+partition+"/compaction", ""), "SUCCESS") })
+	testkit.AwaitTrue(s.t, "the compaction", func() bool {
+		return strings.Contains(s.rest("GET", inDefault+partition+"/compaction", ""), "SUCCESS")
+	})
 }
 
 func (s *groupSite) tableViewHidesNothing(topic string) {
@@ -152,7 +154,8 @@ func (s *groupSite) encryptedArrivesAsItIs(topic string) {
 	s.send(pulsar.ProducerOptions{Topic: topic, Encryption: encryption}, &pulsar.ProducerMessage{Payload: []byte("secret")})
 	s.write(topic, "plain")
 	got := s.readUntil(topic, 1)
-	if len(got) != 2 || !strings.Contains(header(got[0], "pulsar.unconverted"), "encrypted") || header(got[0], "pulsar.metadata") == "" {
+	if len(got) != 2 || !strings.Contains(header(got[0], "pulsar.unconverted"), "encrypted") ||
+		header(got[0], "pulsar.metadata") == "" {
 		s.t.Errorf("read %q, first with the headers %q", shown(got), got[0].Headers)
 	}
 }
@@ -185,12 +188,16 @@ func TestMessagesFromBeforeTheListenerGetOffsets(t *testing.T) {
 	client := testkit.Must[pulsar.Client](t)(pulsar.NewClient(pulsar.ClientOptions{URL: c.ServiceURL(), EnableTransaction: true}))
 	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: "old", BatchingMaxMessages: 3}))
 	for i := range 7 {
-		producer.SendAsync(s.ctx(), &pulsar.ProducerMessage{Key: "k", Payload: fmt.Append(nil, i)}, func(pulsar.MessageID, *pulsar.ProducerMessage, error) {})
+		producer.SendAsync(s.ctx(), &pulsar.ProducerMessage{
+			Key: "k", Payload: fmt.Append(nil, i),
+		}, func(pulsar.MessageID, *pulsar.ProducerMessage, error) {})
 	}
 	testkit.AllSucceed(t, producer.FlushWithCtx(s.ctx()))
 	for _, outcome := range []string{"aborted", "committed"} {
 		txn := testkit.Must[pulsar.Transaction](t)(client.NewTransaction(time.Minute))
-		testkit.Must[pulsar.MessageID](t)(producer.Send(s.ctx(), &pulsar.ProducerMessage{Key: "k", Payload: []byte(outcome), Transaction: txn}))
+		testkit.Must[pulsar.MessageID](t)(producer.Send(s.ctx(), &pulsar.ProducerMessage{
+			Key: "k", Payload: []byte(outcome), Transaction: txn,
+		}))
 		testkit.AllSucceed(t, map[string]func(context.Context) error{"aborted": txn.Abort, "committed": txn.Commit}[outcome](s.ctx()))
 	}
 	s.compactNow("old")
@@ -206,7 +213,9 @@ func TestMessagesFromBeforeTheListenerGetOffsets(t *testing.T) {
 	testkit.Restart(s.ctx(), t, s.brokers[0])
 	s.wantRecords(want, s.readUntil("old", 11))
 	first := s.readUntil("old", 0)[0]
-	if found := testkit.Must[kadm.ListedOffsets](t)(s.admin().ListOffsetsAfterMilli(s.ctx(), first.Timestamp.UnixMilli(), "old"))["old"][0]; found.Offset != 0 {
+	found := testkit.Must[kadm.ListedOffsets](t)(s.admin().ListOffsetsAfterMilli(s.ctx(),
+		first.Timestamp.UnixMilli(), "old"))["old"][0]
+	if found.Offset != 0 {
 		t.Errorf("the time of the first record is found at offset %d", found.Offset)
 	}
 }

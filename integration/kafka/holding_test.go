@@ -142,7 +142,8 @@ func (s *groupSite) unrelatedConfigEndsNoHold(topic string) {
 	s.rest("POST", inDefault+topic+"/retention", `{"retentionTimeInMinutes":1,"retentionSizeInMB":1}`)
 	s.commitNow(topic, topic, 0)
 	change := []kadm.AlterConfig{{Name: "max.message.bytes", Value: new("1000000")}}
-	testkit.AllSucceed(s.t, testkit.Must[kadm.AlterConfigsResponses](s.t)(s.admin().AlterTopicConfigs(s.ctx(), change, topic))[0].Err)
+	testkit.AllSucceed(s.t,
+		testkit.Must[kadm.AlterConfigsResponses](s.t)(s.admin().AlterTopicConfigs(s.ctx(), change, topic))[0].Err)
 	s.writeApart(topic, slices.Repeat([]string{strings.Repeat("x", 600<<10)}, 4)...)
 	s.awaitHousekeeping()
 	if start, _ := s.bounds(topic); start != 0 {
@@ -165,7 +166,8 @@ func (s *groupSite) subscriptionDoesNotTakeTheBacklog(topic string) {
 func (s *groupSite) quotaEvictsTheBacklog(topic string) {
 	s.commitNow(topic, topic, 0)
 	s.writeApart(topic, "a", "b", "c")
-	s.rest("POST", inDefault+topic+"/backlogQuota?backlogQuotaType=message_age", `{"limitTime":1,"policy":"consumer_backlog_eviction"}`)
+	s.rest("POST", inDefault+topic+"/backlogQuota?backlogQuotaType=message_age",
+		`{"limitTime":1,"policy":"consumer_backlog_eviction"}`)
 	testkit.AwaitTrue(s.t, "the backlog to go", func() bool {
 		start, _ := s.bounds(topic)
 		return start >= 2 && s.backlog(s.brokers[0], topic, topic) == 0
@@ -247,9 +249,13 @@ func TestOperatorsSeeGroups(t *testing.T) {
 	if st := read(); st.MsgOutCounter < total || !st.Subscriptions["g"].IsDurable || len(st.Subscriptions["g"].Consumers) == 0 {
 		t.Errorf("after %d records the stats are %+v", total, st)
 	}
-	testkit.AwaitTrue(t, "a consumer for each partition", func() bool { return testkit.MetricSum(t, b, "pulsar_consumers_count") == groupPartitions })
+	testkit.AwaitTrue(t, "a consumer for each partition", func() bool {
+		return testkit.MetricSum(t, b, "pulsar_consumers_count") == groupPartitions
+	})
 
-	for path, want := range map[string]int{"t/partitions": http.StatusPreconditionFailed, "t-partition-0?force=true": http.StatusConflict} {
+	for path, want := range map[string]int{
+		"t/partitions": http.StatusPreconditionFailed, "t-partition-0?force=true": http.StatusConflict,
+	} {
 		if status, body := testkit.AdminCall(s.ctx(), b, "DELETE", inDefault+path, ""); status != want {
 			t.Errorf("DELETE %s under three members: %d %s", path, status, body)
 		}

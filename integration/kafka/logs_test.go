@@ -79,15 +79,16 @@ func (s *groupSite) awaitStart(topic string, want int64) {
 	})
 }
 
-// readUntil reads partition 0 from its start, or from the offset of the group that the options name, until a record has the offset last.
-// It leaves out the markers of transactions, and hangs up.
+// readUntil reads partition 0 from its start, or from the offset of the group that the options name, until a record has the
+// offset last. It leaves out the markers of transactions, and hangs up.
 func (s *groupSite) readUntil(topic string, last int64, options ...kgo.Opt) (all []*kgo.Record) {
 	s.t.Helper()
 	cl, ctx := s.client(append(options, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...), s.ctx()
 	defer cl.Close()
 	for len(all) == 0 || all[len(all)-1].Offset < last {
 		fetches := cl.PollFetches(ctx)
-		if all = append(all, fetches.Records()...); fetches.Err() != nil {
+		all = append(all, fetches.Records()...)
+		if fetches.Err() != nil {
 			s.t.Fatalf("after %.200s: %v", shown(all), fetches.Err())
 		}
 	}
@@ -114,8 +115,8 @@ func (s *groupSite) wantRecords(want string, got []*kgo.Record) {
 	}
 }
 
-// awaitHousekeeping returns when a topic that Pulsar's client has just used and left has been deleted as inactive. By then the broker
-// has had its chance to do the same to any topic that was left before the call. The site must be hurried.
+// awaitHousekeeping returns when a topic that Pulsar's client has just used and left has been deleted as inactive. By then the
+// broker has had its chance to do the same to any topic that was left before the call. The site must be hurried.
 func (s *groupSite) awaitHousekeeping() {
 	s.t.Helper()
 	witness := testkit.TopicName(s.t)

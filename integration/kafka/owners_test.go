@@ -30,7 +30,9 @@ func fetchAt(topic string, offset int64) *kmsg.FetchRequest {
 func endOf(topic string) *kmsg.ListOffsetsRequest {
 	req, p := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
 	p.Timestamp = -1
-	req.Version, req.Topics = 7, []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	req.Version, req.Topics = 7, []kmsg.ListOffsetsRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}},
+	}
 	return req
 }
 
@@ -41,7 +43,9 @@ func TestAPausedOwnerResetsNoConsumer(t *testing.T) {
 	s.createWith("t")
 	s.write("t", "a", "b", "c")
 	metadata := testkit.Must[kadm.Metadata](t)(s.admin().Metadata(s.ctx(), "t"))
-	leader := metadata.Brokers[slices.IndexFunc(metadata.Brokers, func(b kadm.BrokerDetail) bool { return b.NodeID == metadata.Topics["t"].Partitions[0].Leader })]
+	leader := metadata.Brokers[slices.IndexFunc(metadata.Brokers, func(b kadm.BrokerDetail) bool {
+		return b.NodeID == metadata.Topics["t"].Partitions[0].Leader
+	})]
 	at := slices.Index(s.seeds, net.JoinHostPort(leader.Host, fmt.Sprint(leader.Port)))
 	fetcher, lister := kafkatest.Dial(t, s.seeds[at]), kafkatest.Dial(t, s.seeds[at])
 	kafkatest.Call[*kmsg.FetchResponse](fetcher, fetchAt("t", 3))
@@ -57,10 +61,12 @@ func TestAPausedOwnerResetsNoConsumer(t *testing.T) {
 	fetcher.Send(fetchAt("t", 5))
 	lister.Send(endOf("t"))
 	testkit.AllSucceed(t, owner.Signal(syscall.SIGCONT))
-	if p := fetcher.Receive(fetchAt("t", 5)).(*kmsg.FetchResponse).Topics[0].Partitions[0]; p.ErrorCode != kerr.NotLeaderForPartition.Code {
+	if p := fetcher.Receive(fetchAt("t",
+		5)).(*kmsg.FetchResponse).Topics[0].Partitions[0]; p.ErrorCode != kerr.NotLeaderForPartition.Code {
 		t.Errorf("Fetch is answered with %v", kerr.ErrorForCode(p.ErrorCode))
 	}
-	if p := lister.Receive(endOf("t")).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; p.ErrorCode != kerr.NotLeaderForPartition.Code {
+	if p := lister.Receive(
+		endOf("t")).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; p.ErrorCode != kerr.NotLeaderForPartition.Code {
 		t.Errorf("ListOffsets is answered with offset %d and %v", p.Offset, kerr.ErrorForCode(p.ErrorCode))
 	}
 }
@@ -84,7 +90,8 @@ func TestAConsumerNoticesThatItsTopicIsAnother(t *testing.T) {
 			s.write(name, "1", "2", "3", "4", "5")
 			fetches := cl.PollFetches(s.ctx())
 			_, reset := errors.AsType[*kgo.ErrDataLoss](fetches.Err())
-			if err := fetches.Err(); !reset && !errors.Is(err, kerr.UnknownTopicID) && !strings.HasPrefix(shown(fetches.Records()), "0:1") {
+			err := fetches.Err()
+			if !reset && !errors.Is(err, kerr.UnknownTopicID) && !strings.HasPrefix(shown(fetches.Records()), "0:1") {
 				t.Errorf("the consumer gets %s, and the error %v", shown(fetches.Records()), err)
 			}
 		})
@@ -96,7 +103,8 @@ func TestTheReplicationFactorIsShownAsItWasGiven(t *testing.T) {
 	t.Parallel()
 	s := standaloneForGroups(t, "kafkaDefaultReplicationFactor=5")
 	s.createTopic("older")
-	if shown := testkit.Must[kadm.TopicDetails](t)(s.admin().ListTopics(s.ctx(), "older"))["older"].Partitions[0]; len(shown.Replicas) != 5 {
+	shown := testkit.Must[kadm.TopicDetails](t)(s.admin().ListTopics(s.ctx(), "older"))["older"].Partitions[0]
+	if len(shown.Replicas) != 5 {
 		t.Errorf("a topic without a factor has the partition %+v", shown)
 	}
 	want := func(n int) {
@@ -107,7 +115,8 @@ func TestTheReplicationFactorIsShownAsItWasGiven(t *testing.T) {
 			}
 		}
 	}
-	if created := testkit.Must[kadm.CreateTopicResponse](t)(s.admin().CreateTopic(s.ctx(), 2, 3, nil, "t")); created.ReplicationFactor != 3 {
+	created := testkit.Must[kadm.CreateTopicResponse](t)(s.admin().CreateTopic(s.ctx(), 2, 3, nil, "t"))
+	if created.ReplicationFactor != 3 {
 		t.Errorf("created with the factor %d", created.ReplicationFactor)
 	}
 	want(3)
@@ -115,7 +124,8 @@ func TestTheReplicationFactorIsShownAsItWasGiven(t *testing.T) {
 	var reassign kadm.AlterPartitionAssignmentsReq
 	reassign.Assign("t", 0, []int32{1, 2})
 	reassign.Assign("t", 1, []int32{2, 1})
-	testkit.AllSucceed(t, testkit.Must[kadm.AlterPartitionAssignmentsResponses](t)(s.admin().AlterPartitionAssignments(s.ctx(), reassign)).Error())
+	testkit.AllSucceed(t,
+		testkit.Must[kadm.AlterPartitionAssignmentsResponses](t)(s.admin().AlterPartitionAssignments(s.ctx(), reassign)).Error())
 	want(2)
 	s.wantRecords("0:a", s.readUntil("t", 0))
 }

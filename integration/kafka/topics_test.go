@@ -27,7 +27,8 @@ func TestGrowAndDeleteATopicOfTwoBrokers(t *testing.T) {
 	}
 	testkit.AwaitBrokers(t, c)
 	client := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ConsumeTopics("t"), kgo.FetchMaxWait(100*time.Millisecond), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(1)))
+		kgo.ConsumeTopics("t"), kgo.FetchMaxWait(100*time.Millisecond), kgo.MetadataMinAge(50*time.Millisecond),
+		kgo.UnknownTopicRetries(1)))
 	defer client.Close()
 	admin := kadm.NewClient(client)
 	testkit.Must[kadm.CreateTopicResponse](t)(admin.CreateTopic(ctx, 2, 3, map[string]*string{"retention.ms": new("90000")}, "t"))

@@ -22,7 +22,8 @@ import (
 // openTransaction writes a transactional id to each partition of the topic t, and sends an offset for the group of that name.
 func (s *groupSite) openTransaction(id string) *kgo.Client {
 	s.t.Helper()
-	p := s.client(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(1000), dialingAny(s.seeds))
+	p := s.client(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute), kgo.RetryTimeout(time.Minute),
+		kgo.RequestRetries(1000), dialingAny(s.seeds))
 	testkit.AllSucceed(s.t, p.BeginTransaction())
 	var records []*kgo.Record
 	for i := range int32(groupPartitions) {
@@ -73,11 +74,13 @@ func TestTransactionsOutliveTheirCoordinator(t *testing.T) {
 	path := fmt.Sprintf("/%d/%d", open[1].Coordinator, open[1].Sequence)
 	shown := askJSON[listedTransaction](s, s.brokers[1], "/admin/v3/transactions/transactionMetadata"+path)
 	for i := range groupPartitions {
-		if at := shown.ProducedPartitions[fmt.Sprint("persistent://public/default/t-partition-", i)].StartPosition; !strings.HasSuffix(at, ":1") {
+		at := shown.ProducedPartitions[fmt.Sprint("persistent://public/default/t-partition-", i)].StartPosition
+		if !strings.HasSuffix(at, ":1") {
 			t.Errorf("it begins at %q in partition %d", at, i)
 		}
 	}
-	if n := testkit.MetricSum(t, s.brokers[0], "geminga_transaction_open") + testkit.MetricSum(t, s.brokers[1], "geminga_transaction_open"); n != 2 {
+	if n := testkit.MetricSum(t, s.brokers[0], "geminga_transaction_open") + testkit.MetricSum(t, s.brokers[1],
+		"geminga_transaction_open"); n != 2 {
 		t.Errorf("the metrics have %v open transactions", n)
 	}
 
@@ -88,7 +91,8 @@ func TestTransactionsOutliveTheirCoordinator(t *testing.T) {
 	left := s.brokers[1-dead]
 	s.seeds = []string{s.seeds[1-dead]}
 	testkit.AllSucceed(t, committed.EndTransaction(s.ctx(), kgo.TryCommit))
-	if status, body := testkit.Ask(s.ctx(), t, "POST", left.HTTP, "/admin/v3/transactions/abortTransaction"+path); status != http.StatusNoContent {
+	status, body := testkit.Ask(s.ctx(), t, "POST", left.HTTP, "/admin/v3/transactions/abortTransaction"+path)
+	if status != http.StatusNoContent {
 		t.Fatal(status, body)
 	}
 	if err := aborted.EndTransaction(s.ctx(), kgo.TryCommit); !errors.Is(err, kerr.ProducerFenced) {

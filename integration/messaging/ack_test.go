@@ -123,11 +123,12 @@ func (a *acking) publish(ctx context.Context) {
 	var failed atomic.Int64
 	for n := range uint64(a.messages) {
 		payload := binary.BigEndian.AppendUint64(nil, n)
-		producer.SendAsync(ctx, &pulsar.ProducerMessage{Payload: payload}, func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
-			if err != nil {
-				failed.Add(1)
-			}
-		})
+		producer.SendAsync(ctx, &pulsar.ProducerMessage{Payload: payload},
+			func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
+				if err != nil {
+					failed.Add(1)
+				}
+			})
 	}
 	if err := producer.FlushWithCtx(ctx); err != nil || failed.Load() > 0 {
 		a.Fatalf("%d sends failed: %v", failed.Load(), err)

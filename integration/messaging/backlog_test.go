@@ -19,9 +19,12 @@ import (
 
 // TestBacklogs shows policies and admin calls by what connected clients see of them, on two brokers.
 func TestBacklogs(t *testing.T) {
-	c := testkit.StartCluster(t, harness.Options{Bookies: 1, Brokers: 2, BrokerSets: []string{"backlogQuotaCheckIntervalInSeconds=1"}})
+	c := testkit.StartCluster(t, harness.Options{
+		Bookies: 1, Brokers: 2, BrokerSets: []string{"backlogQuotaCheckIntervalInSeconds=1"},
+	})
 	for name, test := range map[string]func(*backlogCase){
-		"ttl": (*backlogCase).ttl, "hold": (*backlogCase).hold, "exception": (*backlogCase).exception, "eviction": (*backlogCase).eviction,
+		"ttl": (*backlogCase).ttl, "hold": (*backlogCase).hold, "exception": (*backlogCase).exception,
+		"eviction":   (*backlogCase).eviction,
 		"expiration": (*backlogCase).expiration, "cursor": (*backlogCase).cursor, "peek": (*backlogCase).peek,
 		"partitioned": (*backlogCase).partitioned, "nonPersistent": (*backlogCase).nonPersistent,
 	} {
@@ -47,17 +50,24 @@ type backlogCase struct {
 func newBacklogCase(t *testing.T, broker *harness.Proc, url string) *backlogCase {
 	ns := "public/" + path.Base(t.Name())
 	testkit.MustAdmin(t, broker, "PUT", "namespaces/"+ns, "")
-	return &backlogCase{T: t, ctx: testkit.Deadline(t, 3*time.Minute), broker: broker, client: testkit.NewClient(t, url), ns: ns, topic: "persistent://" + ns + "/t"}
+	return &backlogCase{
+		T: t, ctx: testkit.Deadline(t, 3*time.Minute), broker: broker, client: testkit.NewClient(t, url), ns: ns,
+		topic: "persistent://" + ns + "/t",
+	}
 }
 
 func (b *backlogCase) connect(messages int) {
 	b.subscribe()
-	b.producer = testkit.Must[pulsar.Producer](b.T)(b.client.CreateProducer(pulsar.ProducerOptions{Topic: b.topic, DisableBatching: true, SendTimeout: -1}))
+	b.producer = testkit.Must[pulsar.Producer](b.T)(b.client.CreateProducer(pulsar.ProducerOptions{
+		Topic: b.topic, DisableBatching: true, SendTimeout: -1,
+	}))
 	b.send(messages)
 }
 
 func (b *backlogCase) subscribe() {
-	b.consumer = testkit.Must[pulsar.Consumer](b.T)(b.client.Subscribe(pulsar.ConsumerOptions{Topic: b.topic, SubscriptionName: "s", Type: pulsar.Shared, AckWithResponse: true}))
+	b.consumer = testkit.Must[pulsar.Consumer](b.T)(b.client.Subscribe(pulsar.ConsumerOptions{
+		Topic: b.topic, SubscriptionName: "s", Type: pulsar.Shared, AckWithResponse: true,
+	}))
 }
 
 func (b *backlogCase) message() *pulsar.ProducerMessage {
@@ -150,7 +160,8 @@ func (b *backlogCase) hold() {
 }
 
 func (b *backlogCase) refuses(code string) {
-	if _, err := b.client.CreateProducer(pulsar.ProducerOptions{Topic: b.topic}); err == nil || !strings.Contains(err.Error(), code) {
+	_, err := b.client.CreateProducer(pulsar.ProducerOptions{Topic: b.topic})
+	if err == nil || !strings.Contains(err.Error(), code) {
 		b.Errorf("a new producer: %v", err)
 	}
 }
@@ -219,12 +230,18 @@ func (b *backlogCase) cursor() {
 
 func (b *backlogCase) peek() {
 	b.subscribe()
-	admin := testkit.Must[pulsaradmin.Client](b.T)(pulsaradmin.NewClient(&pulsaradmin.Config{WebServiceURL: "http://" + b.broker.HTTP}))
+	admin := testkit.Must[pulsaradmin.Client](b.T)(pulsaradmin.NewClient(&pulsaradmin.Config{
+		WebServiceURL: "http://" + b.broker.HTTP,
+	}))
 	name := *testkit.Must[*utils.TopicName](b.T)(utils.GetTopicName(b.topic))
 	for i, kind := range []pulsar.CompressionType{pulsar.NoCompression, pulsar.LZ4, pulsar.ZLib, pulsar.ZSTD, pulsar.SNAPPY} {
-		p := testkit.Must[pulsar.Producer](b.T)(b.client.CreateProducer(pulsar.ProducerOptions{Topic: b.topic, CompressionType: kind, BatchingMaxPublishDelay: time.Hour}))
+		p := testkit.Must[pulsar.Producer](b.T)(b.client.CreateProducer(pulsar.ProducerOptions{
+			Topic: b.topic, CompressionType: kind, BatchingMaxPublishDelay: time.Hour,
+		}))
 		for j := range 3 {
-			p.SendAsync(b.ctx, &pulsar.ProducerMessage{Payload: fmt.Appendf(nil, "%9000d", 3*i+j)}, func(pulsar.MessageID, *pulsar.ProducerMessage, error) {})
+			p.SendAsync(b.ctx, &pulsar.ProducerMessage{
+				Payload: fmt.Appendf(nil, "%9000d", 3*i+j),
+			}, func(pulsar.MessageID, *pulsar.ProducerMessage, error) {})
 		}
 		if err := p.FlushWithCtx(b.ctx); err != nil {
 			b.Fatal(err)
@@ -256,13 +273,16 @@ func (b *backlogCase) partitioned() {
 	b.call("PUT", "/subscription/s/properties", `{"a":"b"}`)
 	b.shows("GET", "/subscription/s/properties", `{"a":"b"}`, 1)
 	b.shows("GET", "/internal-info", `"markDelete"`, n)
-	for i, step := range []string{"/subscription/s/skip_all", "/subscription/s/resetcursor/0", "/all_subscription/expireMessages/0"} {
+	for i, step := range []string{
+		"/subscription/s/skip_all", "/subscription/s/resetcursor/0", "/all_subscription/expireMessages/0",
+	} {
 		b.call("POST", step, "")
 		b.shows("GET", "/partitioned-internalStats", fmt.Sprint(`"messagesConsumedCounter":`, 1-i%2), n)
 	}
 	for i := range n { // on either broker
 		reader := testkit.Must[pulsar.Reader](b.T)(b.client.CreateReader(pulsar.ReaderOptions{
-			Topic: fmt.Sprint(b.topic, "-partition-", i), SubscriptionName: fmt.Sprint("reader", i), StartMessageID: pulsar.LatestMessageID(),
+			Topic: fmt.Sprint(b.topic, "-partition-", i), SubscriptionName: fmt.Sprint("reader", i),
+			StartMessageID: pulsar.LatestMessageID(),
 		}))
 		b.shows("GET", "/subscriptions", fmt.Sprintf(`"reader%d"`, i), 1)
 		if status, reason := testkit.AdminCall(b.ctx, b.broker, "DELETE", b.path("/partitions"), ""); status != 412 {
@@ -297,7 +317,8 @@ func (b *backlogCase) nonPersistent() {
 
 // Retention is in force before a topic that opens can trim anything.
 func TestRetentionAfterRestart(t *testing.T) {
-	p, url := testkit.StartStandalone(t, "defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0", "brokerEntryMetadataInterceptors=AppendIndexMetadataInterceptor")
+	p, url := testkit.StartStandalone(t, "defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0",
+		"brokerEntryMetadataInterceptors=AppendIndexMetadataInterceptor")
 	b := newBacklogCase(t, p, url)
 	b.connect(2)
 	b.policy("retention", `{"retentionTimeInMinutes":60,"retentionSizeInMB":100}`)

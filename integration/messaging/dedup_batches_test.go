@@ -69,8 +69,13 @@ func TestBatchesWithGapsAreStored(t *testing.T) {
 	b, _ := inStandalone(t, "brokerDeduplicationEnabled=true")
 	base := b.topic
 	kinds := map[string]pulsar.ProducerOptions{
-		"plain": {}, "lz4": {CompressionType: pulsar.LZ4}, "zlib": {CompressionType: pulsar.ZLib}, "zstd": {CompressionType: pulsar.ZSTD},
-		"encrypted": {Encryption: &pulsar.ProducerEncryptionInfo{Keys: []string{"key"}, KeyReader: crypto.NewFileKeyReader("", ""), MessageCrypto: sealer{}}},
+		"plain": {}, "lz4": {CompressionType: pulsar.LZ4}, "zlib": {CompressionType: pulsar.ZLib},
+		"zstd": {CompressionType: pulsar.ZSTD},
+		"encrypted": {
+			Encryption: &pulsar.ProducerEncryptionInfo{
+				Keys: []string{"key"}, KeyReader: crypto.NewFileKeyReader("", ""), MessageCrypto: sealer{},
+			},
+		},
 	}
 	forAll := func(batches ...[]int64) {
 		for name, o := range kinds {

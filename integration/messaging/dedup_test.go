@@ -35,7 +35,9 @@ func TestDeduplicationWhileStorageFails(t *testing.T) {
 	var wg sync.WaitGroup
 	senders := make([]*resender, 4)
 	for i := range senders {
-		s := &resender{client: client, topic: topic, name: fmt.Sprintf("producer-%d", i), id: uint64(i), rnd: rand.New(rand.NewPCG(uint64(i), 1))}
+		s := &resender{
+			client: client, topic: topic, name: fmt.Sprintf("producer-%d", i), id: uint64(i), rnd: rand.New(rand.NewPCG(uint64(i), 1)),
+		}
 		senders[i] = s
 		wg.Go(func() {
 			if err := s.run(ctx, stop); err != nil {
@@ -175,7 +177,9 @@ func number(id, n uint64) []byte {
 // expectNumbers reads the topic and expects the numbers 0 to want-1 of each id, each once, in order.
 func expectNumbers(ctx context.Context, t *testing.T, client pulsar.Client, topic string, want map[uint64]uint64) {
 	t.Helper()
-	reader := testkit.Must[pulsar.Reader](t)(client.CreateReader(pulsar.ReaderOptions{Topic: topic, StartMessageID: pulsar.EarliestMessageID()}))
+	reader := testkit.Must[pulsar.Reader](t)(client.CreateReader(pulsar.ReaderOptions{
+		Topic: topic, StartMessageID: pulsar.EarliestMessageID(),
+	}))
 	defer reader.Close()
 	next := map[uint64]uint64{}
 	for reader.HasNext() {

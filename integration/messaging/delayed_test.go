@@ -52,7 +52,9 @@ func TestDelayedMessages(t *testing.T) {
 }
 
 // publishDelayed spreads the messages over the span, in an order that is not that of their times.
-func publishDelayed(ctx context.Context, t *testing.T, client pulsar.Client, topic string, count int, first time.Time, span time.Duration) {
+func publishDelayed(
+	ctx context.Context, t *testing.T, client pulsar.Client, topic string, count int, first time.Time, span time.Duration,
+) {
 	t.Helper()
 	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: topic, SendTimeout: -1}))
 	defer producer.Close()
@@ -133,7 +135,8 @@ func (d *delayedLog) arrived(m pulsar.Message) int {
 		d.early++
 	}
 	d.last = now
-	if d.received[i]++; d.received[i] == 1 {
+	d.received[i]++
+	if d.received[i] == 1 {
 		d.distinct++
 	} else {
 		d.again++

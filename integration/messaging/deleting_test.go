@@ -37,12 +37,14 @@ func (b *backlogCase) inForce(kind, quota, stat string) {
 
 func (b *backlogCase) sizeQuota(bytes int, action string) {
 	b.Helper()
-	b.inForce("destination_storage", fmt.Sprintf(`{"limitSize":%d,"policy":%q}`, bytes, action), fmt.Sprintf(`"backlogQuotaLimitSize":%d,`, bytes))
+	b.inForce("destination_storage", fmt.Sprintf(`{"limitSize":%d,"policy":%q}`, bytes, action),
+		fmt.Sprintf(`"backlogQuotaLimitSize":%d,`, bytes))
 }
 
 func (b *backlogCase) ageQuota(seconds int, action string) {
 	b.Helper()
-	b.inForce("message_age", fmt.Sprintf(`{"limitTime":%d,"policy":%q}`, seconds, action), fmt.Sprintf(`"backlogQuotaLimitTime":%d,`, seconds))
+	b.inForce("message_age", fmt.Sprintf(`{"limitTime":%d,"policy":%q}`, seconds, action),
+		fmt.Sprintf(`"backlogQuotaLimitTime":%d,`, seconds))
 }
 
 func (b *backlogCase) admits() {
@@ -118,7 +120,9 @@ func TestAgeIgnoresTheClockOfProducers(t *testing.T) {
 	b.admits()
 
 	b.call("POST", "/subscription/s/skip_all", "")
-	p.send(&pulsarpb.MessageMetadata{SequenceId: new(uint64(25)), PublishTime: new(uint64(time.Now().Add(24 * time.Hour).UnixMilli()))}, []byte("m"))
+	p.send(&pulsarpb.MessageMetadata{
+		SequenceId: new(uint64(25)), PublishTime: new(uint64(time.Now().Add(24 * time.Hour).UnixMilli())),
+	}, []byte("m"))
 	testkit.Wait(b.ctx, 1100*time.Millisecond)
 	b.call("PUT", "/unload", "")
 	b.ageQuota(1, "consumer_backlog_eviction")
@@ -131,10 +135,14 @@ func TestAcknowledgedTopicIsFreed(t *testing.T) {
 		"brokerDeduplicationEnabled=true", "brokerEntryMetadataInterceptors=AppendIndexMetadataInterceptor")
 	b.subscribe()
 	send := func(ids ...int64) (last pulsar.MessageID) {
-		p := testkit.Must[pulsar.Producer](t)(b.client.CreateProducer(pulsar.ProducerOptions{Topic: b.topic, Name: "p", DisableBatching: true}))
+		p := testkit.Must[pulsar.Producer](t)(b.client.CreateProducer(pulsar.ProducerOptions{
+			Topic: b.topic, Name: "p", DisableBatching: true,
+		}))
 		defer p.Close()
 		for _, id := range ids {
-			last = testkit.Must[pulsar.MessageID](t)(p.Send(b.ctx, &pulsar.ProducerMessage{Payload: append(fmt.Append(nil, id), strings.Repeat(" ", 1<<20)...), SequenceID: &id}))
+			last = testkit.Must[pulsar.MessageID](t)(p.Send(b.ctx, &pulsar.ProducerMessage{
+				Payload: append(fmt.Append(nil, id), strings.Repeat(" ", 1<<20)...), SequenceID: &id,
+			}))
 		}
 		return last
 	}
@@ -145,7 +153,9 @@ func TestAcknowledgedTopicIsFreed(t *testing.T) {
 	b.await("/stats", `"storageSize":0,`)
 	b.consumer.Close()
 	b.killAndRestart()
-	reader := testkit.Must[pulsar.Reader](t)(b.client.CreateReader(pulsar.ReaderOptions{Topic: b.topic, StartMessageID: pulsar.EarliestMessageID()}))
+	reader := testkit.Must[pulsar.Reader](t)(b.client.CreateReader(pulsar.ReaderOptions{
+		Topic: b.topic, StartMessageID: pulsar.EarliestMessageID(),
+	}))
 	defer reader.Close()
 	if reader.HasNext() {
 		t.Error("a reader of the empty topic has a next message")

@@ -26,7 +26,8 @@ func TestKeySharedStuckKey(t *testing.T) {
 		}))
 	}
 	old := subscribe()
-	producer := testkit.Must[pulsar.Producer](t)(testkit.NewClient(t, url).CreateProducer(pulsar.ProducerOptions{Topic: topic, DisableBatching: true}))
+	producer := testkit.Must[pulsar.Producer](t)(
+		testkit.NewClient(t, url).CreateProducer(pulsar.ProducerOptions{Topic: topic, DisableBatching: true}))
 	send := func() {
 		for i := range keys {
 			m := &pulsar.ProducerMessage{Key: fmt.Sprint("key-", i), Payload: []byte("x")}

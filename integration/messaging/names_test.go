@@ -99,7 +99,8 @@ func countsAndSlashes(t *testing.T, client pulsar.Client, broker *harness.Proc, 
 	}
 	const noNumber, tooFew = http.StatusPreconditionFailed, http.StatusNotAcceptable // Pulsar says 400 to the first
 	for body, want := range map[string]int{`"x"`: noNumber, `[3]`: noNumber, ``: noNumber, `0`: tooFew, `-1`: tooFew} {
-		if status, answer := testkit.AdminCall(testkit.Deadline(t, time.Minute), broker, "PUT", path+"bad/partitions", body); status != want {
+		status, answer := testkit.AdminCall(testkit.Deadline(t, time.Minute), broker, "PUT", path+"bad/partitions", body)
+		if status != want {
 			t.Errorf("a count of %#q: %d %s, want %d", body, status, answer, want)
 		}
 	}
@@ -114,12 +115,14 @@ func lookupsOfEncodedNames(t *testing.T, c *harness.Cluster) {
 	for i := range 16 {
 		path := fmt.Sprintf("persistent/public/default/look%%20up%%2B%d", i)
 		testkit.MustAdmin(t, c.Brokers[0], "PUT", path, "")
-		req := testkit.Must[*http.Request](t)(http.NewRequestWithContext(ctx, "GET", "http://"+c.Brokers[0].HTTP+"/admin/v2/"+path+"/stats", http.NoBody))
+		req := testkit.Must[*http.Request](t)(http.NewRequestWithContext(ctx, "GET",
+			"http://"+c.Brokers[0].HTTP+"/admin/v2/"+path+"/stats", http.NoBody))
 		resp := testkit.Must[*http.Response](t)(http.DefaultClient.Do(req))
 		resp.Body.Close()
 		owner := resp.Request.URL.Host
 		for _, spelling := range []string{path, strings.ReplaceAll(path, "%20", "+")} { // as C++ does, as Java does
-			if _, answer := testkit.Ask(ctx, t, "GET", c.Brokers[i%2].HTTP, "/lookup/v2/topic/"+spelling); !strings.Contains(answer, owner) {
+			_, answer := testkit.Ask(ctx, t, "GET", c.Brokers[i%2].HTTP, "/lookup/v2/topic/"+spelling)
+			if !strings.Contains(answer, owner) {
 				t.Errorf("lookup of %s: %s, but %s serves it", spelling, answer, owner)
 			}
 		}

@@ -129,14 +129,15 @@ func (a *audit) send(p pulsar.Producer, limit time.Duration) (acked int) {
 	results := make(chan error, auditSends)
 	for range auditSends {
 		payload := fmt.Sprint("message ", a.sent.Add(1))
-		p.SendAsync(a.ctx, &pulsar.ProducerMessage{Payload: []byte(payload)}, func(id pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
-			if err == nil {
-				a.mu.Lock()
-				a.acked[payload] = id.PartitionIdx()
-				a.mu.Unlock()
-			}
-			results <- err
-		})
+		p.SendAsync(a.ctx, &pulsar.ProducerMessage{Payload: []byte(payload)},
+			func(id pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
+				if err == nil {
+					a.mu.Lock()
+					a.acked[payload] = id.PartitionIdx()
+					a.mu.Unlock()
+				}
+				results <- err
+			})
 	}
 	timeout := time.After(limit)
 	for range auditSends {

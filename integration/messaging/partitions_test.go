@@ -16,7 +16,9 @@ import (
 // TestTopicNames shares one cluster among the tests of what a name points to.
 func TestTopicNames(t *testing.T) {
 	t.Parallel()
-	c := testkit.StartCluster(t, harness.Options{Bookies: 1, Brokers: 2, BrokerSets: []string{"brokerDeleteInactiveTopicsEnabled=false"}})
+	c := testkit.StartCluster(t, harness.Options{
+		Bookies: 1, Brokers: 2, BrokerSets: []string{"brokerDeleteInactiveTopicsEnabled=false"},
+	})
 	t.Run("partitions", func(t *testing.T) { partitionsLoseNothing(t, c) })
 	t.Run("races", func(t *testing.T) { racesLoseNothing(t, c) })
 	t.Run("paths", func(t *testing.T) { namesInPaths(t, c) })
@@ -191,7 +193,8 @@ func TestPartitionsInactive(t *testing.T) {
 		later := newAudit(t, url, broker)
 		later.subscribe()
 		for len(later.topics()) > 0 {
-			if testkit.Wait(a.ctx, 100*time.Millisecond); a.ctx.Err() != nil {
+			testkit.Wait(a.ctx, 100*time.Millisecond)
+			if a.ctx.Err() != nil {
 				t.Fatal("an inactive topic was not deleted")
 			}
 		}

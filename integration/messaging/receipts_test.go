@@ -48,7 +48,9 @@ func (p *rawProducer) send(m *pulsarpb.MessageMetadata, body []byte) {
 		NumMessages: m.NumMessagesInBatch, Marker: new(m.MarkerType != nil),
 	}
 	section := testkit.Must[[]byte](p.t)(entryformat.AppendSection(nil, m, body))
-	frame := testkit.Must[[]byte](p.t)(protocol.AppendPayloadFrame(nil, &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_SEND.Enum(), Send: send}, section))
+	frame := testkit.Must[[]byte](p.t)(protocol.AppendPayloadFrame(nil, &pulsarpb.BaseCommand{
+		Type: pulsarpb.BaseCommand_SEND.Enum(), Send: send,
+	}, section))
 	r := testkit.Must[*pulsarpb.BaseCommand](p.t)(p.conn.Ask(frame, pulsarpb.BaseCommand_SEND_RECEIPT)).SendReceipt
 	if r.GetSequenceId() != m.GetSequenceId() || r.GetHighestSequenceId() != m.GetHighestSequenceId() {
 		p.t.Fatalf("the receipt of %v is %v", send, r)
@@ -59,7 +61,9 @@ func (p *rawProducer) send(m *pulsarpb.MessageMetadata, body []byte) {
 func (b *backlogCase) holds(want string) {
 	b.Helper()
 	decryption := &pulsar.MessageDecryptionInfo{KeyReader: crypto.NewFileKeyReader("", ""), MessageCrypto: sealer{}}
-	reader := testkit.Must[pulsar.Reader](b.T)(b.client.CreateReader(pulsar.ReaderOptions{Topic: b.topic, StartMessageID: pulsar.EarliestMessageID(), Decryption: decryption}))
+	reader := testkit.Must[pulsar.Reader](b.T)(b.client.CreateReader(pulsar.ReaderOptions{
+		Topic: b.topic, StartMessageID: pulsar.EarliestMessageID(), Decryption: decryption,
+	}))
 	defer reader.Close()
 	var got []string
 	for reader.HasNext() {
@@ -78,19 +82,27 @@ func TestOverlappingBatchesAreStored(t *testing.T) {
 		var body []byte
 		for id := ids[0]; id <= ids[1]; id++ {
 			text := fmt.Sprint(id)
-			head := testkit.Must[[]byte](t)(proto.Marshal(&pulsarpb.SingleMessageMetadata{PayloadSize: new(int32(len(text))), SequenceId: &id}))
+			head := testkit.Must[[]byte](t)(proto.Marshal(&pulsarpb.SingleMessageMetadata{
+				PayloadSize: new(int32(len(text))), SequenceId: &id,
+			}))
 			body = append(append(binary.BigEndian.AppendUint32(body, uint32(len(head))), head...), text...)
 		}
-		java.send(&pulsarpb.MessageMetadata{SequenceId: &ids[0], HighestSequenceId: &ids[1], NumMessagesInBatch: new(int32(ids[1] - ids[0] + 1))}, body)
+		java.send(&pulsarpb.MessageMetadata{
+			SequenceId: &ids[0], HighestSequenceId: &ids[1], NumMessagesInBatch: new(int32(ids[1] - ids[0] + 1)),
+		}, body)
 	}
 	b.holds("6 7 8 7 8 9 10")
 
 	b.topic += "-go"
 	batch := func(ids ...int64) {
-		p := testkit.Must[pulsar.Producer](t)(b.client.CreateProducer(pulsar.ProducerOptions{Topic: b.topic, Name: "go", BatchingMaxPublishDelay: time.Hour}))
+		p := testkit.Must[pulsar.Producer](t)(b.client.CreateProducer(pulsar.ProducerOptions{
+			Topic: b.topic, Name: "go", BatchingMaxPublishDelay: time.Hour,
+		}))
 		defer p.Close()
 		for _, id := range ids {
-			p.SendAsync(b.ctx, &pulsar.ProducerMessage{Payload: fmt.Append(nil, id), SequenceID: &id}, func(pulsar.MessageID, *pulsar.ProducerMessage, error) {})
+			p.SendAsync(b.ctx, &pulsar.ProducerMessage{
+				Payload: fmt.Append(nil, id), SequenceID: &id,
+			}, func(pulsar.MessageID, *pulsar.ProducerMessage, error) {})
 		}
 		if err := p.FlushWithCtx(b.ctx); err != nil {
 			t.Fatal(err)
@@ -121,7 +133,9 @@ func TestMessagesThatPulsarReplicates(t *testing.T) {
 		for i := range uint64(5) {
 			replicate(&pulsarpb.MessageMetadata{ProducerName: &producer, SequenceId: &i}, fmt.Sprint(producer, i))
 		}
-		replicate(&pulsarpb.MessageMetadata{ProducerName: new("pulsar.marker"), SequenceId: new(uint64(0)), MarkerType: new(int32(10))}, "\n\x02id\x12\x04west")
+		replicate(&pulsarpb.MessageMetadata{
+			ProducerName: new("pulsar.marker"), SequenceId: new(uint64(0)), MarkerType: new(int32(10)),
+		}, "\n\x02id\x12\x04west")
 	}
 	b.holds("a0 a1 a2 a3 a4 b0 b1 b2 b3 b4")
 	b.shows("GET", "/backlog", `"messageBacklog":10,`, 1)

@@ -114,7 +114,9 @@ func (l schemaLoad) frame(command *pulsarpb.BaseCommand) []byte {
 	return append(binary.BigEndian.AppendUint32(frame, uint32(len(body))), body...)
 }
 
-func (l schemaLoad) median(conn *torture.Client, frame []byte, want pulsarpb.BaseCommand_Type) (_ time.Duration, last *pulsarpb.BaseCommand) {
+func (l schemaLoad) median(
+	conn *torture.Client, frame []byte, want pulsarpb.BaseCommand_Type,
+) (_ time.Duration, last *pulsarpb.BaseCommand) {
 	times := make([]time.Duration, testkit.Sizes(21, 1001))
 	for i := range times {
 		start := time.Now()

@@ -78,7 +78,8 @@ func TestSchemasSurviveAKill(t *testing.T) {
 		t.Fatalf("an incompatible schema: %v", err)
 	}
 
-	if code, body := testkit.Ask(ctx, t, "DELETE", c.Brokers[0].HTTP, "/admin/v2/persistent/public/default/users?force=true"); code != http.StatusNoContent {
+	if code, body := testkit.Ask(ctx, t, "DELETE", c.Brokers[0].HTTP,
+		"/admin/v2/persistent/public/default/users?force=true"); code != http.StatusNoContent {
 		t.Fatal(code, body)
 	}
 	bothSay(path, http.StatusNotFound, "")

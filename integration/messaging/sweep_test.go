@@ -34,7 +34,8 @@ func TestClosedTopicsAreSwept(t *testing.T) {
 	testkit.MustAdmin(t, p, "POST", "persistent/public/default/expiring/messageTTL?messageTTL=1", "")
 	testkit.AwaitTrue(t, "the TTL acts", func() bool { return testkit.MetricSum(t, p, "pulsar_msg_backlog") == 5 })
 
-	testkit.MustAdmin(t, p, "POST", "persistent/public/default/inactive/retention", `{"retentionTimeInMinutes":0,"retentionSizeInMB":0}`)
+	testkit.MustAdmin(t, p, "POST", "persistent/public/default/inactive/retention",
+		`{"retentionTimeInMinutes":0,"retentionSizeInMB":0}`)
 	testkit.MustAdmin(t, p, "POST", "namespaces/public/default/inactiveTopicPolicies",
 		`{"inactiveTopicDeleteMode":"delete_when_no_subscriptions","maxInactiveDurationSeconds":1,"deleteWhileInactive":true}`)
 	testkit.AwaitTrue(t, "the inactive topic is deleted, and named in the log", func() bool {
@@ -45,5 +46,7 @@ func TestClosedTopicsAreSwept(t *testing.T) {
 	if topics := testkit.AdminList(t, p, "persistent/public/default"); len(topics) != 2 {
 		t.Errorf("left are %v", topics)
 	}
-	testkit.AwaitTrue(t, "all topics are closed again", func() bool { return testkit.MetricSum(t, p, "pulsar_broker_topics_count") == 0 })
+	testkit.AwaitTrue(t, "all topics are closed again", func() bool {
+		return testkit.MetricSum(t, p, "pulsar_broker_topics_count") == 0
+	})
 }

@@ -147,7 +147,8 @@ func take(t *testing.T, k pulsar.Consumer, words string) {
 		if len(got) > 100 {
 			got = fmt.Sprint(len(got))
 		}
-		if testkit.AllSucceed(t, k.Ack(m)); got != want {
+		testkit.AllSucceed(t, k.Ack(m))
+		if got != want {
 			t.Fatalf("%s comes in place of %s", got, want)
 		}
 	}

@@ -53,7 +53,8 @@ func TestGuide(t *testing.T) {
 	g := &guide{t: t, dir: testkit.WorkDir(t), start: time.Now()}
 	g.startClusters()
 	g.prepare()
-	restored := g.old.remember("namespaces/acme/shop", "namespaces/acme/billing", "namespaces/acme/archive", "persistent/acme/shop/topic-0/messageTTL",
+	restored := g.old.remember("namespaces/acme/shop", "namespaces/acme/billing", "namespaces/acme/archive",
+		"persistent/acme/shop/topic-0/messageTTL",
 		"persistent/acme/shop/topic-2/replication", "persistent/acme/shop/topic-4/backlogQuotaMap")
 	services := g.startServices()
 	services("fill", g.old.URL)
@@ -85,7 +86,8 @@ func TestGuide(t *testing.T) {
 	services("producers", g.fresh.URL, "4") // some too early: their messages must reach the consumers on Pulsar
 	services("consumers", g.fresh.URL)
 	g.follow("5. Switch the producers")
-	if out, err := g.shell("geminga migrate finish --from old --yes"); err == nil || !strings.Contains(out, "Producers are connected to Pulsar") {
+	out, err := g.shell("geminga migrate finish --from old --yes")
+	if err == nil || !strings.Contains(out, "Producers are connected to Pulsar") {
 		t.Fatalf("finish with producers on Pulsar: %v\n%s", err, out)
 	}
 	g.follow("6. Verify") // with producers on both sides
@@ -136,7 +138,9 @@ func (g *guide) startClusters() {
 		p, url := testkit.StartStandalone(t, append(eager, "advertisedAddress=127.0.0.1")...)
 		g.fresh, g.addresses = g.connect("http://"+p.HTTP, url), []string{"geminga:8080", p.HTTP}
 	}
-	p, url, err := realpulsar.Start(testkit.Deadline(t, 10*time.Minute), realpulsar.Options{Version: *version, Cache: *testkit.BinDir, Dir: g.dir, Sets: sets})
+	p, url, err := realpulsar.Start(testkit.Deadline(t, 10*time.Minute), realpulsar.Options{
+		Version: *version, Cache: *testkit.BinDir, Dir: g.dir, Sets: sets,
+	})
 	testkit.AllSucceed(t, err)
 	t.Cleanup(p.Kill)
 	g.pulsar, g.old, g.addresses = p, g.connect("http://"+p.HTTP, url), append(g.addresses, "pulsar:8080", p.HTTP)
@@ -203,8 +207,10 @@ func (g *guide) prepare() {
 // startServices returns a function that gives Services.java a command, which must leave no message missing.
 func (g *guide) startServices() func(command ...string) string {
 	t := g.t
-	args := []string{"-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "-Djava.net.preferIPv4Stack=true",
-		"--add-opens", "java.base/sun.net=ALL-UNNAMED", "Services.java", strconv.Itoa(*topics), strconv.Itoa(*messages), strconv.Itoa(*batch), strconv.Itoa(*rate)}
+	args := []string{"-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8",
+		"-Djava.net.preferIPv4Stack=true",
+		"--add-opens", "java.base/sun.net=ALL-UNNAMED", "Services.java", strconv.Itoa(*topics), strconv.Itoa(*messages),
+		strconv.Itoa(*batch), strconv.Itoa(*rate)}
 	if g.secret != nil {
 		args = append(args, g.secret("clients/ca.pem"), g.secret("clients/admin.token"))
 	}
@@ -221,7 +227,8 @@ func (g *guide) startServices() func(command ...string) string {
 		defer close(answers)
 		defer logFile.Close()
 		for out.Scan() {
-			if fmt.Fprintln(logFile, out.Text()); strings.HasPrefix(out.Text(), "done ") {
+			fmt.Fprintln(logFile, out.Text())
+			if strings.HasPrefix(out.Text(), "done ") {
 				answers <- out.Text()
 			}
 		}
@@ -230,7 +237,8 @@ func (g *guide) startServices() func(command ...string) string {
 		t.Helper()
 		fmt.Fprintln(in, strings.Join(command, " "))
 		answer := <-answers
-		if t.Logf("%s services %s: %s", g.elapsed(), command[0], answer); !strings.HasPrefix(answer, "done missing=0") {
+		t.Logf("%s services %s: %s", g.elapsed(), command[0], answer)
+		if !strings.HasPrefix(answer, "done missing=0") {
 			t.Fatal(log.Tail(40))
 		}
 		return answer
@@ -259,7 +267,8 @@ func (g *guide) follow(sections ...string) {
 func (g *guide) run(command string) {
 	g.t.Helper()
 	out, err := g.shell(strings.NewReplacer(g.addresses...).Replace(command))
-	if g.t.Logf("%s $ %s\n%s", g.elapsed(), command, out); err != nil {
+	g.t.Logf("%s $ %s\n%s", g.elapsed(), command, out)
+	if err != nil {
 		g.t.Fatal(err)
 	}
 }

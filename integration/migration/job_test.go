@@ -52,7 +52,8 @@ type rig struct {
 func newRig(t *testing.T, oldSets ...string) *rig {
 	t.Parallel()
 	r := &rig{t: t, web: map[side]string{}, options: migration.Options{Pause: 20 * time.Millisecond, Patience: time.Minute}}
-	r.old, r.options.Pulsar = r.start("old", append([]string{"defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0"}, oldSets...))
+	r.old, r.options.Pulsar = r.start("old",
+		append([]string{"defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0"}, oldSets...))
 	r.fresh, r.options.Geminga = r.start("geminga", slices.Concat(eager, []string{"ttlDurationDefaultInSeconds=1"}))
 	r.options.PulsarBrokers, r.options.GemingaBrokers = r.old.connect, r.fresh.connect
 	r.old.do(`
@@ -115,7 +116,8 @@ func (r *rig) watch(cluster string, request *http.Request, body []byte) (answer 
 	}
 	r.writes++
 	var list struct{ AllowedClusters []string }
-	if isList := strings.HasSuffix(path, "/replication") || strings.HasSuffix(path, "/allowedClusters"); isList && request.Method == http.MethodPost {
+	isList := strings.HasSuffix(path, "/replication") || strings.HasSuffix(path, "/allowedClusters")
+	if isList && request.Method == http.MethodPost {
 		_ = json.Unmarshal(body, &list.AllowedClusters)
 	} else if !strings.Contains(path, "/tenants/") || json.Unmarshal(body, &list) != nil {
 		list.AllowedClusters = []string{cluster}
@@ -150,7 +152,8 @@ func (r *rig) job() *migration.Job {
 	return j
 }
 
-// interrupted runs a command again and again, and ends each run at the first step that no earlier run has made; with -full, at each new request.
+// interrupted runs a command again and again, and ends each run at the first step that no earlier run has made; with -full, at
+// each new request.
 func (r *rig) interrupted(least int, command func(context.Context, *migration.Job) error) {
 	r.t.Helper()
 	r.locked(func() { r.seen = map[string]bool{} })
@@ -160,7 +163,8 @@ func (r *rig) interrupted(least int, command func(context.Context, *migration.Jo
 		r.locked(func() { r.stop = stop })
 		err := command(ctx, r.job())
 		stopped := ctx.Err() != nil
-		if stop(); stopped && runs < 500 {
+		stop()
+		if stopped && runs < 500 {
 			continue
 		}
 		if err != nil || runs < least {
@@ -203,7 +207,8 @@ func (r *rig) refuses(command func(context.Context, *migration.Job) error, want 
 // cli runs geminga against one side, and returns all that it prints.
 func (r *rig) cli(s side, code int, args ...string) string {
 	r.t.Helper()
-	cmd := exec.CommandContext(testkit.Deadline(r.t, 3*time.Minute), filepath.Join(*testkit.BinDir, "geminga"), append(args, "--url", r.web[s])...)
+	cmd := exec.CommandContext(testkit.Deadline(r.t, 3*time.Minute), filepath.Join(*testkit.BinDir, "geminga"),
+		append(args, "--url", r.web[s])...)
 	cmd.Env = []string{"HOME=" + r.t.TempDir()}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != code {
@@ -220,7 +225,8 @@ func (r *rig) produce(s side, topic string, texts ...string) {
 func (r *rig) consumes(s side, topic, subscription, want string) {
 	r.t.Helper()
 	got := strings.Fields(r.cli(s, 0, "consume", "acme/shop/"+topic, subscription, "--raw", "--drain"))
-	if slices.Sort(got); strings.Join(got, " ") != want {
+	slices.Sort(got)
+	if strings.Join(got, " ") != want {
 		r.t.Errorf("%s of %s gets %q, want %q", subscription, topic, got, want)
 	}
 }
@@ -232,7 +238,9 @@ func (r *rig) connect(s side) (leave func()) {
 	testkit.Must[*client.Producer](r.t)(c.NewProducer(r.t.Context(), client.ProducerOptions{Topic: "persistent://acme/shop/orders"}))
 	return func() {
 		c.Close()
-		testkit.AwaitTrue(r.t, "the producer has left", func() bool { return strings.Contains(s.get("persistent/acme/shop/orders/stats"), `"publishers":[]`) })
+		testkit.AwaitTrue(r.t, "the producer has left", func() bool {
+			return strings.Contains(s.get("persistent/acme/shop/orders/stats"), `"publishers":[]`)
+		})
 	}
 }
 
@@ -258,7 +266,8 @@ func TestAMoveIsInterruptedAfterEachStep(t *testing.T) {
 	r.produce(r.old, "orders", "1", "2", "3")
 	r.produce(r.old, "kept", "a", "b", "c")
 	r.old.do("POST persistent/acme/shop/orders/subscription/billing/skip/2")
-	restored := r.old.remember("namespaces/acme/shop", "persistent/acme/shop/orders/messageTTL", "persistent/acme/shop/orders/replication")
+	restored := r.old.remember("namespaces/acme/shop", "persistent/acme/shop/orders/messageTTL",
+		"persistent/acme/shop/orders/replication")
 
 	r.topicPolicies.Store(*testkit.Full)
 	r.interrupted(20, copyAll)
@@ -266,7 +275,8 @@ func TestAMoveIsInterruptedAfterEachStep(t *testing.T) {
 	testkit.AwaitTrue(t, "the replicator is gone", func() bool {
 		return !strings.Contains(r.old.get("persistent/acme/shop/orders/stats"), `"outbound":true`)
 	})
-	if r.topicPolicies.Store(true); *testkit.Full {
+	r.topicPolicies.Store(true)
+	if *testkit.Full {
 		r.interrupted(5, copyAll)
 	} else {
 		r.must(copyAll)
@@ -326,7 +336,8 @@ func TestFinishLeavesNothingBehind(t *testing.T) {
 	leave := r.connect(r.old)
 	r.refuses(finish, migration.ErrUnderWay, "Producers are connected to Pulsar. (acme/shop/orders)")
 	from := []string{"--from", r.web[r.old], "--pause", "5ms"}
-	testkit.WantLine(t, r.cli(r.fresh, 0, append([]string{"migrate", "status", "--wait-for", "producers"}, from...)...), "[####################] 100%", "not while Pulsar has 1 producer")
+	testkit.WantLine(t, r.cli(r.fresh, 0, append([]string{"migrate", "status", "--wait-for", "producers"}, from...)...),
+		"[####################] 100%", "not while Pulsar has 1 producer")
 	testkit.WantLine(t, r.cli(r.fresh, 0, append([]string{"migrate", "status", "-o", "json"}, from...)...), `"safeToFinish": false`)
 	leave()
 
@@ -342,7 +353,8 @@ func TestFinishLeavesNothingBehind(t *testing.T) {
 	r.refuses(finish, migration.ErrUnderWay, "have changed on Pulsar")
 	r.refuses(finish, migration.ErrUnderWay, "have changed on Pulsar")
 	r.must(copyAll)
-	testkit.WantLine(t, r.cli(r.fresh, 0, append([]string{"migrate", "finish", "--yes"}, from...)...), "Finished the move of 3 namespaces")
+	testkit.WantLine(t, r.cli(r.fresh, 0, append([]string{"migrate", "finish", "--yes"}, from...)...),
+		"Finished the move of 3 namespaces")
 	testkit.WantLine(t, r.cli(r.fresh, 0, append([]string{"migrate", "copy"}, from...)...), "no namespace that is not moved already")
 	r.consumes(r.fresh, "orders", "audit", "late")
 	r.consumes(r.fresh, "returns", "billing", "1 2")
@@ -375,14 +387,26 @@ func TestPlanNamesWhatIsInTheWay(t *testing.T) {
 	const orders = "/admin/v2/persistent/acme/shop/orders"
 	r.old.do(`PUT namespaces/acme/shop/offloadThreshold 1000`)
 	for _, c := range []struct{ path, answer, finding string }{
-		{"/admin/v3/functions/acme/shop", `["enrich"]`, "note: Geminga runs no functions. Run them as programs of their own. (acme/shop/enrich)"},
+		{
+			"/admin/v3/functions/acme/shop", `["enrich"]`,
+			"note: Geminga runs no functions. Run them as programs of their own. (acme/shop/enrich)",
+		},
 		{"/admin/v3/sinks/acme/shop", `["to-s3"]`, "note: Geminga runs no connectors"},
 		{"", "", "note: The policy offloadThreshold is not copied"},
 		{orders + "/internalStats", `{"lastConfirmedEntry":"1:1","ledgers":[{"offloaded":true}]}`, "note: Offloaded ledgers"},
-		{orders + "/internalStats", `{"lastConfirmedEntry":"1:1","compactedLedger":{"entries":3}}`, "note: The keys that only compaction has kept"},
+		{
+			orders + "/internalStats", `{"lastConfirmedEntry":"1:1","compactedLedger":{"entries":3}}`,
+			"note: The keys that only compaction has kept",
+		},
 		{"/admin/v2/namespaces/acme/shop", `{"replication_clusters":["old"],"newest":7}`, "note: The policy newest has no effect"},
-		{"/admin/v2/namespaces/acme/shop", `{"replication_clusters":["west"]}`, "note: A namespace whose replication clusters lack old is left out"},
-		{"/admin/v2/namespaces/acme/shop", `{"replication_clusters":["old","geminga"]}`, "blocker: Pulsar replicates to Geminga already"},
+		{
+			"/admin/v2/namespaces/acme/shop", `{"replication_clusters":["west"]}`,
+			"note: A namespace whose replication clusters lack old is left out",
+		},
+		{
+			"/admin/v2/namespaces/acme/shop", `{"replication_clusters":["old","geminga"]}`,
+			"blocker: Pulsar replicates to Geminga already",
+		},
 		{orders + "/replication", `["west"]`, "blocker: A topic's replication clusters lack old"},
 		{"/admin/v2/brokers/version", "4.0.3", "blocker: This Pulsar cannot send"},
 		{"/admin/v2/brokers/configuration/runtime", `{"clusterName":"geminga"}`, `blocker: Both clusters are named "geminga"`},
@@ -390,7 +414,9 @@ func TestPlanNamesWhatIsInTheWay(t *testing.T) {
 		r.locked(func() { r.answers = map[string]string{c.path: c.answer} })
 		r.topicPolicies.Store(strings.HasSuffix(c.path, "/replication"))
 		plan := testkit.Must[migration.Plan](t)(r.job().Plan(t.Context()))
-		if !slices.ContainsFunc(plan.Findings, func(f migration.Finding) bool { return strings.HasPrefix(fmt.Sprint(f.Level, ": ", f), c.finding) }) {
+		if !slices.ContainsFunc(plan.Findings, func(f migration.Finding) bool {
+			return strings.HasPrefix(fmt.Sprint(f.Level, ": ", f), c.finding)
+		}) {
 			t.Errorf("no %q among: %s", c.finding, plan.Findings)
 		}
 		if strings.HasPrefix(c.finding, "blocker") {
@@ -403,7 +429,8 @@ func TestPlanNamesWhatIsInTheWay(t *testing.T) {
 	r.options.ToGeminga.Needed, r.options.Only = false, []string{"acme/shp"}
 	r.refuses(copyAll, migration.ErrNoSuch, "acme/shp")
 	r.fresh.do("PUT persistent/acme/shop/orders/partitions 2")
-	testkit.WantLine(t, r.cli(r.fresh, 6, "migrate", "plan", "--from", r.web[r.old]), "blocker: Geminga has a topic of the same name with other partitions")
+	testkit.WantLine(t, r.cli(r.fresh, 6, "migrate", "plan", "--from", r.web[r.old]),
+		"blocker: Geminga has a topic of the same name with other partitions")
 	r.locked(func() {
 		if r.writes > 0 {
 			t.Errorf("%d changes", r.writes)
@@ -424,7 +451,9 @@ func TestABacklogThatIsNotSentIsAGap(t *testing.T) {
 	r := newRig(t)
 	r.produce(r.old, "orders", "1", "2")
 	r.locked(func() {
-		r.answers = map[string]string{"/admin/v2/brokers/configuration/runtime": `{"clusterName":"old","replicationStartAt":"earliest"}`}
+		r.answers = map[string]string{
+			"/admin/v2/brokers/configuration/runtime": `{"clusterName":"old","replicationStartAt":"earliest"}`,
+		}
 	})
 	r.must(copyAll)
 	if status := testkit.Must[migration.Status](t)(r.job().Status(t.Context())); status.Total.SwitchConsumers {
@@ -477,7 +506,9 @@ func TestFollowCarriesWhatAppearsUntilTheMoveEnds(t *testing.T) {
 	arrives("shop/orders/stats", `"msgBacklog":1`)
 	arrives("shop/returns/subscriptions", "audit")
 	arrives("later/notes/subscriptions", "audit")
-	testkit.Must[migration.Status](t)(r.job().Await(t.Context(), r.job().Status, func(s migration.Status) bool { return s.Total.Finish }))
+	testkit.Must[migration.Status](t)(r.job().Await(t.Context(), r.job().Status, func(s migration.Status) bool {
+		return s.Total.Finish
+	}))
 	r.must(finish)
 	testkit.WantLine(t, <-printed, "The move has ended.")
 	r.old.has(`namespaces/acme/later/replication => ["old"]`)

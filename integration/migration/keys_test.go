@@ -35,7 +35,8 @@ func (s side) put(batched bool, pairs string) {
 	p := testkit.Must[*client.Producer](s.t)(c.NewProducer(s.t.Context(), o))
 	for pair := range strings.FieldsSeq(pairs) {
 		key, value, _ := strings.Cut(pair, "=")
-		testkit.AllSucceed(s.t, p.SendAsync(s.t.Context(), &client.Outgoing{Key: key, Payload: []byte(value)}, func(client.MessageID, error) {}))
+		testkit.AllSucceed(s.t,
+			p.SendAsync(s.t.Context(), &client.Outgoing{Key: key, Payload: []byte(value)}, func(client.MessageID, error) {}))
 	}
 	testkit.AllSucceed(s.t, p.Flush(s.t.Context()), p.Close(s.t.Context()))
 }
@@ -43,7 +44,9 @@ func (s side) put(batched bool, pairs string) {
 func (s side) compact() {
 	s.t.Helper()
 	s.do("PUT persistent/%s/compaction", prices)
-	testkit.AwaitTrue(s.t, "the topic is compacted", func() bool { return strings.Contains(s.get("persistent/"+prices+"/compaction"), "SUCCESS") })
+	testkit.AwaitTrue(s.t, "the topic is compacted", func() bool {
+		return strings.Contains(s.get("persistent/"+prices+"/compaction"), "SUCCESS")
+	})
 }
 
 // fillPrices leaves a=2, c=1 and d=1 only in the compacted ledger. The log has a newer c and the deletion of d.
@@ -74,18 +77,22 @@ func (s side) hasPrices(want string) {
 	s.t.Helper()
 	c := testkit.Must[*client.Client](s.t)(s.connect(s.t.Context(), naming.TopicName{}))
 	defer c.Close()
-	reader := testkit.Must[*client.Consumer](s.t)(c.NewReader(s.t.Context(), client.ReaderOptions{Topics: []string{prices}, Start: client.Earliest(), ReadCompacted: true}))
+	reader := testkit.Must[*client.Consumer](s.t)(c.NewReader(s.t.Context(), client.ReaderOptions{
+		Topics: []string{prices}, Start: client.Earliest(), ReadCompacted: true,
+	}))
 	table := map[string]string{}
 	for testkit.Must[bool](s.t)(reader.HasNext(s.t.Context())) {
 		m := testkit.Must[*client.Message](s.t)(reader.Receive(s.t.Context()))
-		if table[m.Key] = string(m.Payload); len(m.Payload) == 0 {
+		table[m.Key] = string(m.Payload)
+		if len(m.Payload) == 0 {
 			delete(table, m.Key)
 		}
 		if schema, _, err := c.Schema(s.t.Context(), prices, m.SchemaVersion); err != nil || schema.Type != pulsarpb.Schema_String {
 			s.t.Errorf("the schema of %s is %v: %v", m.Key, schema, err)
 		}
 	}
-	if testkit.AllSucceed(s.t, reader.Close(s.t.Context())); fmt.Sprint(table) != "map["+want+"]" {
+	testkit.AllSucceed(s.t, reader.Close(s.t.Context()))
+	if fmt.Sprint(table) != "map["+want+"]" {
 		s.t.Errorf("the table is %v, want %s", table, want)
 	}
 }
@@ -117,7 +124,8 @@ func TestCompactedKeysArriveBeforeTheLog(t *testing.T) {
 	r.interrupted(10, copyAll)
 	r.old.has("persistent/" + prices + `/subscriptions => ["audit"]`)
 	r.old.put(false, "g=1")
-	testkit.WantLine(t, r.cli(r.fresh, 0, "migrate", "status", "acme/shop", "--wait-for", "finish", "--from", r.web[r.old], "--pause", "5ms"), "100%")
+	testkit.WantLine(t, r.cli(r.fresh, 0, "migrate", "status", "acme/shop", "--wait-for", "finish", "--from", r.web[r.old],
+		"--pause", "5ms"), "100%")
 	r.must(copyAll)
 	r.must(finish)
 	r.consumes(r.fresh, "prices", "audit", "1")
@@ -137,7 +145,8 @@ func TestKeysThatAreNotCopiedAreAGap(t *testing.T) {
 	r.old.fillPrices()
 	unreachable := func(context.Context, naming.TopicName) (*client.Client, error) { return nil, client.ErrUnreachable }
 	r.options.PulsarBrokers = unreachable
-	if err := copyAll(t.Context(), r.job()); !errors.Is(err, migration.ErrKeys) || r.old.get("namespaces/acme/shop/replication") != `["old"]` {
+	err := copyAll(t.Context(), r.job())
+	if !errors.Is(err, migration.ErrKeys) || r.old.get("namespaces/acme/shop/replication") != `["old"]` {
 		t.Fatalf("%v, and the clusters must not be linked", err)
 	}
 	r.options.AcceptGaps = true
@@ -149,7 +158,8 @@ func TestKeysThatAreNotCopiedAreAGap(t *testing.T) {
 	// The messages alone tell it too, as they must for a topic that was compacted while it was linked.
 	r.old.do("DELETE persistent/%s/subscription/geminga-migration", prices)
 	r.refuses(finish, migration.ErrUnderWay, "Geminga lacks keys")
-	testkit.WantLine(t, r.cli(r.fresh, 6, "migrate", "status", "acme/shop", "--wait-for", "consumers", "--from", r.web[r.old]), "gap: Geminga lacks keys")
+	testkit.WantLine(t, r.cli(r.fresh, 6, "migrate", "status", "acme/shop", "--wait-for", "consumers", "--from", r.web[r.old]),
+		"gap: Geminga lacks keys")
 	r.options.PulsarBrokers = unreachable
 	r.refuses(finish, migration.ErrUnderWay, "It is not known whether Geminga has the keys")
 	r.options.PulsarBrokers = r.old.connect

@@ -62,7 +62,8 @@ func (s side) has(script string) {
 // remember returns a function that checks that the answers are the same again.
 func (s side) remember(paths ...string) (check func()) {
 	before := map[string]string{}
-	for _, path := range append(paths, "clusters", "tenants/acme", "tenants/public", "namespaces/public/default", "brokers/configuration/values") {
+	for _, path := range append(paths, "clusters", "tenants/acme", "tenants/public", "namespaces/public/default",
+		"brokers/configuration/values") {
 		before[path] = s.get(path)
 	}
 	return func() {

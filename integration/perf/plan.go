@@ -1,8 +1,8 @@
 // Package perf measures Geminga beside other builds, settings and brokers; docs/internals/measuring.md is its manual.
 //
 // A scenario describes a load, and a target the servers. For each pair, package load sends messages through a driver,
-// check verifies them, and host counts CPU time and events; pulsarperf is a second load, floor repeats the events with a bare program,
-// and peers runs the other brokers. This package interleaves those runs, and report shows them.
+// check verifies them, and host counts CPU time and events; pulsarperf is a second load, floor repeats the events with a bare
+// program, and peers runs the other brokers. This package interleaves those runs, and report shows them.
 package perf
 
 import (

@@ -96,7 +96,8 @@ func (s *Series) addFloor(p *pairing, r *load.Result) {
 func (s *Series) start(ctx context.Context, p *pairing, profiled bool) (*target.Server, error) {
 	var sets []string
 	if profiled {
-		if sets = []string{"broker.pprofEnabled=true"}; !p.scenario.Cluster.Standalone() {
+		sets = []string{"broker.pprofEnabled=true"}
+		if !p.scenario.Cluster.Standalone() {
 			sets = append(sets, "bookie.pprofEnabled=true")
 		}
 	}

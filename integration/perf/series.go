@@ -48,7 +48,8 @@ func (s *Series) Run(ctx context.Context) error {
 func (s *Series) measureAll(ctx context.Context) (err error) {
 	if s.Disk {
 		s.Progress("measuring the disk")
-		if s.Report.Disk, err = disk.Measure(s.Data); err != nil {
+		s.Report.Disk, err = disk.Measure(s.Data)
+		if err != nil {
 			return fmt.Errorf("measuring the disk: %w", err)
 		}
 		s.println(s.Report.DiskText())
@@ -62,7 +63,8 @@ func (s *Series) measureAll(ctx context.Context) (err error) {
 		if err := s.save(); err != nil {
 			return err
 		}
-		if s.Progress(""); len(visits) == 0 {
+		s.Progress("")
+		if len(visits) == 0 {
 			s.Report.Sections[i].Print(s.Text)
 		}
 		if ctx.Err() != nil {
@@ -100,7 +102,8 @@ func (s *Series) prepare(ctx context.Context) error {
 			return err
 		}
 		s.plans = append(s.plans, plan)
-		if s.total += len(interleave(plan, of.Rounds)); s.Profile {
+		s.total += len(interleave(plan, of.Rounds))
+		if s.Profile {
 			s.total++
 		}
 	}
@@ -119,7 +122,8 @@ func (s *Series) prepare(ctx context.Context) error {
 	return os.MkdirAll(s.Out, 0o755)
 }
 
-// fetch keeps downloads and builds out of the time of the series. What fails here fails again in the runs that need it, and only in those.
+// fetch keeps downloads and builds out of the time of the series. What fails here fails again in the runs that need it, and only
+// in those.
 func (s *Series) fetch(ctx context.Context) {
 	try := func(name string, fetch func(context.Context, string) (string, error)) {
 		s.Progress("fetching " + name)
@@ -155,7 +159,8 @@ func (s *Series) measure(ctx context.Context, of *scenario.Scenario, pairings []
 			s.done++
 		}
 	}
-	if ours := pairings[0]; s.Profile {
+	ours := pairings[0]
+	if s.Profile {
 		if result, top := s.run(ctx, ours, "profile", true); ctx.Err() == nil {
 			ours.ProfiledInvalid, section.Profile = result.Invalid, top
 			s.done++

@@ -81,7 +81,8 @@ func (s *Series) visit(ctx context.Context, v *visit) error {
 			if round >= p.scenario.Rounds {
 				continue
 			}
-			if s.visitOnce(ctx, v, p); ctx.Err() != nil {
+			s.visitOnce(ctx, v, p)
+			if ctx.Err() != nil {
 				return nil
 			}
 			more, s.done = true, s.done+1
@@ -117,7 +118,8 @@ func (s *Series) visitOnce(ctx context.Context, v *visit, p *pairing) {
 		return
 	}
 	result.Notes = append(result.Notes, v.notes...)
-	if p.Runs, p.took = append(p.Runs, result), time.Since(began); p.failed() {
+	p.Runs, p.took = append(p.Runs, result), time.Since(began)
+	if p.failed() {
 		v.stop() // the other scenarios get a peer that is whole
 	}
 }
@@ -128,14 +130,17 @@ func (s *Series) startPeer(ctx context.Context, v *visit) (err error) {
 	}
 	last := v.pairings[len(v.pairings)-1] // of two Kafkas the one that takes more load
 	s.Progress(fmt.Sprintf("starting %s, %v", last.Name, v.shape))
-	if v.running, err = v.peer.Start(ctx, peers.Options{Cache: s.Cache, Data: s.Data, Copies: v.shape.Copies(), CPUs: s.CPUs}); err != nil {
+	v.running, err = v.peer.Start(ctx, peers.Options{Cache: s.Cache, Data: s.Data, Copies: v.shape.Copies(), CPUs: s.CPUs})
+	if err != nil {
 		return err
 	}
 	t := last.target.At(v.running, v.shape)
-	if t.Warm = v.peer.Warm; v.share > 0 {
+	t.Warm = v.peer.Warm
+	if v.share > 0 {
 		t.Warm = min(t.Warm, v.share/3)
 	}
-	if v.notes = s.warm(ctx, t); v.notes == nil && t.Warm > 0 {
+	v.notes = s.warm(ctx, t)
+	if v.notes == nil && t.Warm > 0 {
 		v.notes = []string{fmt.Sprintf("It had %v of load to warm up.", t.Warm.Round(time.Second))}
 	}
 	return nil

@@ -12,7 +12,9 @@ import (
 )
 
 func TestAPeerStartsOnceForEachShape(t *testing.T) {
-	s := &Series{Out: t.TempDir(), Drivers: map[string]driver.Driver{"kafka": kafka.Driver{}, "kafka-unsynced": kafka.Driver{Unsynced: true}}}
+	s := &Series{
+		Out: t.TempDir(), Drivers: map[string]driver.Driver{"kafka": kafka.Driver{}, "kafka-unsynced": kafka.Driver{Unsynced: true}},
+	}
 	s.Targets, _ = target.Peers("kafka,kafka-unsynced")
 	s.Scenarios, _ = scenario.Select([]string{"steady-250", "replicated-250", "max-128b", "cluster-max", "java-batched"})
 	if err := s.prepare(t.Context()); err != nil {

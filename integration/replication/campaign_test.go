@@ -28,20 +28,24 @@ type site struct {
 }
 
 func startSite(t *testing.T, name string) *site {
-	c := testkit.Must[*harness.Cluster](t)(harness.NewCluster(harness.Options{Bin: *testkit.BinDir, Dir: testkit.WorkDir(t), Bookies: 1, ClusterID: name}))
+	c := testkit.Must[*harness.Cluster](t)(harness.NewCluster(harness.Options{
+		Bin: *testkit.BinDir, Dir: testkit.WorkDir(t), Bookies: 1, ClusterID: name,
+	}))
 	s := &site{cluster: c}
 	var outside, web []string
 	for i := range 2 {
 		link := newLink(t, "")
-		c.Brokers = append(c.Brokers, testkit.Must[*harness.Proc](t)(c.NewBroker("clusterName="+name, "advertisedListeners=wan:pulsar://"+link.Address,
-			"brokerClosedTopicsSweepIntervalSeconds=5",
-			// A reader of the Go client skips an entry when it reconnects, so no topic may move while checkCopies reads it.
-			"loadBalancerSheddingEnabled=false", "loadBalancerAutoBundleSplitEnabled=false")))
+		c.Brokers = append(c.Brokers,
+			testkit.Must[*harness.Proc](t)(c.NewBroker("clusterName="+name, "advertisedListeners=wan:pulsar://"+link.Address,
+				"brokerClosedTopicsSweepIntervalSeconds=5",
+				// A reader of the Go client skips an entry when it reconnects, so no topic may move while checkCopies reads it.
+				"loadBalancerSheddingEnabled=false", "loadBalancerAutoBundleSplitEnabled=false")))
 		link.SetTarget(strings.TrimPrefix(c.URLs[i], "pulsar://"))
 		s.links, outside, web = append(s.links, link), append(outside, link.Address), append(web, c.Brokers[i].HTTP)
 	}
 	t.Cleanup(func() {
-		if c.Kill(); t.Failed() {
+		c.Kill()
+		if t.Failed() {
 			t.Log(c.Logs(20))
 		}
 		for _, p := range c.All() {
@@ -50,7 +54,8 @@ func startSite(t *testing.T, name string) *site {
 	})
 	testkit.AllSucceed(t, c.Start(testkit.Deadline(t, time.Minute)))
 	s.region = &region{t: t, name: name, broker: c.Brokers[0], client: testkit.NewClient(t, c.ServiceURL()),
-		record: fmt.Sprintf(`{"serviceUrl":"http://%s","brokerServiceUrl":"pulsar://%s","listenerName":"wan"}`, strings.Join(web, ","), strings.Join(outside, ","))}
+		record: fmt.Sprintf(`{"serviceUrl":"http://%s","brokerServiceUrl":"pulsar://%s","listenerName":"wan"}`, strings.Join(web, ","),
+			strings.Join(outside, ","))}
 	return s
 }
 
@@ -67,7 +72,9 @@ func (s *site) impair(ctx context.Context, topicName string) string {
 		testkit.Wait(ctx, rand.N(3*time.Second))
 		testkit.Restart(testkit.Deadline(s.t, 2*time.Minute), s.t, p)
 	}
-	fault := []string{"broker killed", "broker killed", "bookie killed", "topic unloaded", "link cut", "link held", "link delayed"}[rand.N(7)]
+	fault := []string{
+		"broker killed", "broker killed", "bookie killed", "topic unloaded", "link cut", "link held", "link delayed",
+	}[rand.N(7)]
 	switch fault {
 	case "broker killed":
 		restart(s.cluster.Brokers[rand.N(2)])
@@ -101,7 +108,9 @@ func TestThreeClustersUnderFaults(t *testing.T) {
 	introduce(all...)
 	share("once", true, all...)
 	share("plain", false, all...)
-	logs := []*workload.Log{workload.NewLog("persistent://acme/once/a", 6, 200), workload.NewLog("persistent://acme/plain/b", 6, 200)}
+	logs := []*workload.Log{
+		workload.NewLog("persistent://acme/once/a", 6, 200), workload.NewLog("persistent://acme/plain/b", 6, 200),
+	}
 	roaming := pulsar.ConsumerOptions{Topic: logs[0].Topic, SubscriptionName: "roaming", ReplicateSubscriptionState: true}
 	for _, r := range all {
 		r.receive(roaming, 0)
@@ -142,7 +151,8 @@ func TestThreeClustersUnderFaults(t *testing.T) {
 		consumeFor(t, all[0], roaming, consumed, 5*time.Second)
 	}
 	testkit.AllSucceed(t, logs[0].Check(consumed, workload.Rules{Duplicates: true}))
-	t.Logf("the consumer that changes clusters has missed none of %d messages, and got %d again", logs[0].Acked.Load(), int64(consumed.Count())-logs[0].Acked.Load())
+	t.Logf("the consumer that changes clusters has missed none of %d messages, and got %d again", logs[0].Acked.Load(),
+		int64(consumed.Count())-logs[0].Acked.Load())
 }
 
 func consumeFor(t *testing.T, r *region, o pulsar.ConsumerOptions, seen *workload.Seen, d time.Duration) {
@@ -168,7 +178,9 @@ func consumeFor(t *testing.T, r *region, o pulsar.ConsumerOptions, seen *workloa
 func checkCopies(t *testing.T, log *workload.Log, all []*region) {
 	var first map[string][]string
 	for _, r := range all {
-		reader := testkit.Must[pulsar.Reader](t)(r.client.CreateReader(pulsar.ReaderOptions{Topic: log.Topic, StartMessageID: pulsar.EarliestMessageID()}))
+		reader := testkit.Must[pulsar.Reader](t)(r.client.CreateReader(pulsar.ReaderOptions{
+			Topic: log.Topic, StartMessageID: pulsar.EarliestMessageID(),
+		}))
 		seen, bySource := workload.NewSeen(), map[string][]string{}
 		for ctx := testkit.Deadline(t, 10*time.Minute); reader.HasNext(); {
 			m := testkit.Must[pulsar.Message](t)(reader.Next(ctx))

@@ -177,7 +177,8 @@ func setUpAnew(t *testing.T, east, west *region) {
 	awaitSent(o.Topic, both...)
 	for acknowledged := 0; acknowledged < 18; {
 		m := testkit.Must[pulsar.Message](t)(k.Receive(testkit.Deadline(t, time.Minute)))
-		if testkit.AllSucceed(t, k.Ack(m)); strings.HasPrefix(string(m.Payload()), "old") {
+		testkit.AllSucceed(t, k.Ack(m))
+		if strings.HasPrefix(string(m.Payload()), "old") {
 			acknowledged++
 		}
 	}

@@ -23,7 +23,8 @@ func TestRateAndCPU(t *testing.T) {
 		t.Skip("needs -replication.entries (make measure WHAT=replication)")
 	}
 	version, _, _ := strings.Cut(cmp.Or(*pulsars, "4.2.4"), ",")
-	report := fmt.Sprintf("\n%-14s %10s %12s %10s %8s %24s  %s\n", "", "round trip", "entry bytes", "entries/s", "MB/s", "CPU µs/entry (out + in)",
+	report := fmt.Sprintf("\n%-14s %10s %12s %10s %8s %24s  %s\n", "", "round trip", "entry bytes", "entries/s", "MB/s",
+		"CPU µs/entry (out + in)",
 		"median and longest publish of a local producer, out and in")
 	for _, kind := range []string{"Geminga", "Pulsar " + version} {
 		t.Run(kind, func(t *testing.T) {
@@ -40,7 +41,8 @@ func TestRateAndCPU(t *testing.T) {
 			for _, size := range []int{100, 1024} {
 				for _, roundTrip := range []time.Duration{0, 100 * time.Millisecond} {
 					rate, out, in, local := drain(from, to, fmt.Sprint("t-", size, "-", roundTrip), size, roundTrip)
-					report += fmt.Sprintf("%-14s %10v %12d %10.0f %8.1f %8.1f (%5.1f + %5.1f)  %s\n", kind, roundTrip, size, rate, rate*float64(size)/1e6, out+in, out, in, local)
+					report += fmt.Sprintf("%-14s %10v %12d %10.0f %8.1f %8.1f (%5.1f + %5.1f)  %s\n", kind, roundTrip, size, rate,
+						rate*float64(size)/1e6, out+in, out, in, local)
 				}
 			}
 		})
@@ -75,7 +77,9 @@ func drain(from, to *region, local string, size int, roundTrip time.Duration) (r
 	awaitSent(name, from, to)
 	to.link.SetRoundTrip(roundTrip)
 	to.link.Set(wan.Held)
-	p, payload := from.producer(pulsar.ProducerOptions{Topic: name, DisableBatching: true, MaxPendingMessages: 5000}), make([]byte, size)
+	p, payload := from.producer(pulsar.ProducerOptions{
+		Topic: name, DisableBatching: true, MaxPendingMessages: 5000,
+	}), make([]byte, size)
 	for range *entries {
 		p.SendAsync(t.Context(), &pulsar.ProducerMessage{Payload: payload}, func(pulsar.MessageID, *pulsar.ProducerMessage, error) {})
 	}

@@ -39,7 +39,10 @@ type region struct {
 }
 
 func newRegion(t *testing.T, name string, p *harness.Proc, url string) *region {
-	r := &region{t: t, name: name, broker: p, url: url, client: testkit.NewClient(t, url), link: newLink(t, strings.TrimPrefix(url, "pulsar://"))}
+	r := &region{
+		t: t, name: name, broker: p, url: url, client: testkit.NewClient(t, url),
+		link: newLink(t, strings.TrimPrefix(url, "pulsar://")),
+	}
 	r.record = fmt.Sprintf(`{"serviceUrl":"http://%s","brokerServiceUrl":"pulsar://%s"}`, p.HTTP, r.link.Address)
 	return r
 }
@@ -59,13 +62,16 @@ func startGeminga(t *testing.T, name string, sets ...string) *region {
 
 func startPulsar(t *testing.T, name, version string) *region {
 	p, url, err := realpulsar.Start(testkit.Deadline(t, 10*time.Minute), realpulsar.Options{
-		Version: version, Cache: *testkit.BinDir, Dir: testkit.WorkDir(t), Sets: []string{"clusterName=" + name, "replicatedSubscriptionsSnapshotFrequencyMillis=100"},
+		Version: version, Cache: *testkit.BinDir, Dir: testkit.WorkDir(t), Sets: []string{
+			"clusterName=" + name, "replicatedSubscriptionsSnapshotFrequencyMillis=100",
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if p.Kill(); t.Failed() {
+		p.Kill()
+		if t.Failed() {
 			t.Log(p.Tail(20))
 		}
 	})
@@ -142,7 +148,8 @@ func (r *region) create(path, body string) {
 func share(namespace string, deduplication bool, all ...*region) {
 	for _, r := range all {
 		r.must("PUT", "namespaces/acme/"+namespace, fmt.Sprintf(
-			`{"replication_clusters":[%q],"deduplicationEnabled":%t,"retention_policies":{"retentionTimeInMinutes":-1,"retentionSizeInMB":-1}}`, r.name, deduplication))
+			`{"replication_clusters":[%q],"deduplicationEnabled":%t,"retention_policies":{"retentionTimeInMinutes":-1,"retentionSizeInMB":-1}}`,
+			r.name, deduplication))
 	}
 	for _, r := range all {
 		r.must("POST", "namespaces/acme/"+namespace+"/replication", namesOf(all))
@@ -208,7 +215,8 @@ func (r *region) publish(topicName string, payloads ...string) {
 	p := r.producer(pulsar.ProducerOptions{Topic: topicName, DisableBatching: true})
 	defer p.Close()
 	for _, payload := range payloads {
-		testkit.Must[pulsar.MessageID](r.t)(p.Send(testkit.Deadline(r.t, time.Minute), &pulsar.ProducerMessage{Payload: []byte(payload)}))
+		testkit.Must[pulsar.MessageID](r.t)(p.Send(testkit.Deadline(r.t, time.Minute),
+			&pulsar.ProducerMessage{Payload: []byte(payload)}))
 	}
 }
 

@@ -39,14 +39,17 @@ func TestTwoGemingas(t *testing.T) {
 		testkit.Restart(t.Context(), t, west.broker)
 		produceRecords(t, kafka[1], "records", "w2")
 		for _, address := range kafka {
-			client := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics("records"), kgo.FetchMaxWait(100*time.Millisecond)))
+			client := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics("records"),
+				kgo.FetchMaxWait(100*time.Millisecond)))
 			var got []string
 			for ctx := testkit.Deadline(t, time.Minute); len(got) < 4 && ctx.Err() == nil; {
 				for _, r := range client.PollFetches(ctx).Records() {
-					got = append(got, fmt.Sprintf("%d=%.2s/%s/%d/%d", r.Offset, r.Value, r.Headers[0].Value, r.Timestamp.UnixMilli(), r.Attrs.CompressionType()))
+					got = append(got,
+						fmt.Sprintf("%d=%.2s/%s/%d/%d", r.Offset, r.Value, r.Headers[0].Value, r.Timestamp.UnixMilli(), r.Attrs.CompressionType()))
 				}
 			}
-			if client.Close(); strings.Join(got, " ") != "0=w1/h/1234/1 1=e1/h/1234/1 2=e2/h/1234/1 3=w2/h/1234/1" {
+			client.Close()
+			if strings.Join(got, " ") != "0=w1/h/1234/1 1=e1/h/1234/1 2=e2/h/1234/1 3=w2/h/1234/1" {
 				t.Errorf("%s has %q", address, got)
 			}
 		}
@@ -88,18 +91,22 @@ func TestWithPulsar(t *testing.T) {
 }
 
 func kafkaSets(address string) []string {
-	return []string{"kafkaListeners=PLAINTEXT://" + address, "kafkaTenant=acme", "kafkaNamespace=plain", "transactionCoordinatorEnabled=true"}
+	return []string{
+		"kafkaListeners=PLAINTEXT://" + address, "kafkaTenant=acme", "kafkaNamespace=plain", "transactionCoordinatorEnabled=true",
+	}
 }
 
 // produceRecords sends one compressed batch from an idempotent producer. Each value is repeated to make it worth compressing.
 func produceRecords(t *testing.T, address, topicName string, values ...string) {
 	t.Helper()
-	client := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(address), kgo.ProducerBatchCompression(kgo.GzipCompression())))
+	client := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(address),
+		kgo.ProducerBatchCompression(kgo.GzipCompression())))
 	defer client.Close()
 	var records []*kgo.Record
 	for _, v := range values {
 		records = append(records, &kgo.Record{
-			Topic: topicName, Key: []byte(v), Value: bytes.Repeat([]byte(v), 200), Timestamp: time.UnixMilli(1234), Headers: []kgo.RecordHeader{{Key: "k", Value: []byte("h")}},
+			Topic: topicName, Key: []byte(v), Value: bytes.Repeat([]byte(v), 200), Timestamp: time.UnixMilli(1234),
+			Headers: []kgo.RecordHeader{{Key: "k", Value: []byte("h")}},
 		})
 	}
 	testkit.AllSucceed(t, client.ProduceSync(testkit.Deadline(t, time.Minute), records...).FirstErr())
@@ -135,7 +142,8 @@ func scenarios(t *testing.T, ours, theirs *region, kafka string) {
 func transactions(t *testing.T, from, to *region, kafka string) {
 	const name = "persistent://acme/plain/transactions"
 	from.must("PUT", restPath(name)+"/partitions", "1")
-	client := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(kafka), kgo.TransactionalID("replicated"), kgo.DefaultProduceTopic("transactions")))
+	client := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(kafka), kgo.TransactionalID("replicated"),
+		kgo.DefaultProduceTopic("transactions")))
 	defer client.Close()
 	ctx := testkit.Deadline(t, time.Minute)
 	for _, value := range []string{"first", "aborted", "last"} {
@@ -195,13 +203,15 @@ func schemas(t *testing.T, from, to *region) {
 		return pulsar.NewAvroSchema(`{"type":"record","name":"R","fields":[{"name":"a","type":"int"}`+fields+`]}`, nil)
 	}
 	first, second := version(""), version(`,{"name":"b","type":"int","default":0}`)
-	to.producer(pulsar.ProducerOptions{Topic: name, Schema: version(`,{"name":"c","type":"int","default":0}`)}).Close() // so the numbers differ
+	// so the numbers differ
+	to.producer(pulsar.ProducerOptions{Topic: name, Schema: version(`,{"name":"c","type":"int","default":0}`)}).Close()
 	for i, s := range []pulsar.Schema{first, second, first} {
 		value := map[string]any{"a": i}
 		if s == second {
 			value["b"] = 7
 		}
-		testkit.Must[pulsar.MessageID](t)(from.producer(pulsar.ProducerOptions{Topic: name, Schema: s}).Send(t.Context(), &pulsar.ProducerMessage{Value: value}))
+		testkit.Must[pulsar.MessageID](t)(from.producer(pulsar.ProducerOptions{Topic: name, Schema: s}).Send(t.Context(),
+			&pulsar.ProducerMessage{Value: value}))
 	}
 	var got []string
 	for _, m := range to.receive(pulsar.ConsumerOptions{Topic: name, SubscriptionName: "s", Schema: second}, 3) {
@@ -239,10 +249,15 @@ func chunks(t *testing.T, from, to *region) {
 	name := "persistent://acme/once/chunks-" + from.name
 	large := bytes.Repeat([]byte("0123456789"), 3000)
 	p := from.producer(pulsar.ProducerOptions{Topic: name, DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: 8000})
-	for _, m := range []*pulsar.ProducerMessage{{Payload: []byte("stays"), DisableReplication: true}, {Payload: large}, {Payload: []byte("named"), ReplicationClusters: []string{to.name}}} {
+	for _, m := range []*pulsar.ProducerMessage{
+		{Payload: []byte("stays"), DisableReplication: true}, {Payload: large}, {
+			Payload: []byte("named"), ReplicationClusters: []string{to.name},
+		},
+	} {
 		testkit.Must[pulsar.MessageID](t)(p.Send(t.Context(), m))
 	}
-	if got := to.receive(pulsar.ConsumerOptions{Topic: name, SubscriptionName: "s"}, 2); textOf(got) != string(large)+" named" || got[1].GetReplicatedFrom() != from.name {
+	got := to.receive(pulsar.ConsumerOptions{Topic: name, SubscriptionName: "s"}, 2)
+	if textOf(got) != string(large)+" named" || got[1].GetReplicatedFrom() != from.name {
 		t.Errorf("%.100s, from %q", textOf(got), got[1].GetReplicatedFrom())
 	}
 }
@@ -251,15 +266,19 @@ func chunks(t *testing.T, from, to *region) {
 func awaitAcknowledged(r *region, o pulsar.ConsumerOptions) {
 	r.t.Helper()
 	testkit.AwaitTrue(r.t, "the subscription follows in "+r.name, func() bool {
-		status, text := testkit.AdminCall(r.t.Context(), r.broker, "POST", restPath(o.Topic)+"/subscription/"+o.SubscriptionName+"/analyzeBacklog", "")
+		status, text := testkit.AdminCall(r.t.Context(), r.broker, "POST",
+			restPath(o.Topic)+"/subscription/"+o.SubscriptionName+"/analyzeBacklog", "")
 		var backlog struct{ Messages int }
 		return status == 200 && unmarshal(text, &backlog) && backlog.Messages == 0
 	})
 }
 
 func changeSides(t *testing.T, from, to *region) {
-	o := pulsar.ConsumerOptions{Topic: "persistent://acme/plain/sides-" + from.name, SubscriptionName: "billing", ReplicateSubscriptionState: true}
-	k := testkit.Must[pulsar.Consumer](t)(from.client.Subscribe(o)) // it stays: Pulsar learns of its own snapshots by dispatching them
+	o := pulsar.ConsumerOptions{
+		Topic: "persistent://acme/plain/sides-" + from.name, SubscriptionName: "billing", ReplicateSubscriptionState: true,
+	}
+	// it stays: Pulsar learns of its own snapshots by dispatching them
+	k := testkit.Must[pulsar.Consumer](t)(from.client.Subscribe(o))
 	from.publish(o.Topic, "a", "b")
 	awaitSent(o.Topic, from, to)
 	to.publish(o.Topic, "c")
@@ -287,7 +306,8 @@ func carryBacklog(t *testing.T, from, to *region) {
 	from.must("PUT", restPath(name)+"/subscription/pulsar.repl."+to.name, `{"ledgerId":-1,"entryId":-1}`)
 	from.must("POST", "namespaces/acme/old/replication", namesOf([]*region{from, to}))
 	to.await(name, "the backlog", func(st stats) bool { return st.MsgInCounter == 3 })
-	to.must("POST", restPath(name)+"/subscription/billing/acknowledgeReplicated", fmt.Sprintf(`{"cluster":%q,"ledgerId":%d,"entryId":%d}`, from.name, mark.LedgerID(), mark.EntryID()))
+	to.must("POST", restPath(name)+"/subscription/billing/acknowledgeReplicated",
+		fmt.Sprintf(`{"cluster":%q,"ledgerId":%d,"entryId":%d}`, from.name, mark.LedgerID(), mark.EntryID()))
 	if got := textOf(to.receive(o, 1)); got != "c" {
 		t.Errorf("the subscription goes on with %s", got)
 	}

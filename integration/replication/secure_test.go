@@ -13,19 +13,24 @@ import (
 	"geminga/integration/internal/testkit"
 )
 
-// East replicates to west over TLS with a token. The test's own calls come without credentials, which makes them a superuser's there.
+// East replicates to west over TLS with a token. The test's own calls come without credentials, which makes them a superuser's
+// there.
 func TestTLSAndTheRightToReplicate(t *testing.T) {
 	t.Parallel()
 	files := testkit.Must[*harness.Credentials](t)(harness.NewCredentials(testkit.WorkDir(t)))
 	port := func() string { return strings.TrimPrefix(freeAddr(t), "127.0.0.1:") }
 	binary, web := port(), port()
 	east := startGeminga(t, "east")
-	west := startGeminga(t, "west", append(files.TLSSets(), "brokerServicePortTls="+binary, "webServicePortTls="+web, "advertisedAddress=localhost",
-		"authenticationEnabled=true", "authorizationEnabled=true", "anonymousUserRole=admin", "superUserRoles=admin", "tokenSecretKey=file://"+files.TokenKey,
-		"authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken")...)
-	token := strings.TrimSpace(testkit.RunDaemon(t, "brokerd", "tokens", "create", "--secret-key", files.TokenKey, "--subject", "from-east"))
+	west := startGeminga(t, "west",
+		append(files.TLSSets(), "brokerServicePortTls="+binary, "webServicePortTls="+web, "advertisedAddress=localhost",
+			"authenticationEnabled=true", "authorizationEnabled=true", "anonymousUserRole=admin", "superUserRoles=admin",
+			"tokenSecretKey=file://"+files.TokenKey,
+			"authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken")...)
+	token := strings.TrimSpace(testkit.RunDaemon(t, "brokerd", "tokens", "create", "--secret-key", files.TokenKey,
+		"--subject", "from-east"))
 	record := func(trust string) string {
-		return fmt.Sprintf(`{"serviceUrlTls":"https://localhost:%s","brokerServiceUrlTls":"pulsar+ssl://localhost:%s","brokerClientTlsEnabled":true,
+		return fmt.Sprintf(
+			`{"serviceUrlTls":"https://localhost:%s","brokerServiceUrlTls":"pulsar+ssl://localhost:%s","brokerClientTlsEnabled":true,
 			"brokerClientTrustCertsFilePath":%q,"authenticationPlugin":"org.apache.pulsar.client.impl.auth.AuthenticationToken","authenticationParameters":"token:%s"}`,
 			web, binary, trust, token)
 	}

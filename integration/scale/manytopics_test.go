@@ -25,7 +25,8 @@ func TestAdminOfManyTopics(t *testing.T) {
 	row := func(what string, do func() (bytes int)) {
 		began := time.Now()
 		bytes := do()
-		fmt.Printf("| %s | %d | %d | %d |\n", what, time.Since(began).Milliseconds(), bytes>>10, testkit.Must[int64](t)(torture.RSS(broker.PID()))>>20)
+		fmt.Printf("| %s | %d | %d | %d |\n", what, time.Since(began).Milliseconds(), bytes>>10,
+			testkit.Must[int64](t)(torture.RSS(broker.PID()))>>20)
 	}
 	call := func(method, path, body string) (string, error) {
 		code, answer := testkit.AdminCall(ctx, broker, method, strings.TrimPrefix(path, "/admin/v2/"), body)
@@ -73,13 +74,15 @@ func TestAdminOfManyTopics(t *testing.T) {
 			}
 		}
 	})
-	t.Logf("share of a core: %.2f %% idle, %.2f %% while the overview, the topics and the stuck subscriptions are polled", idle, polled)
+	t.Logf("share of a core: %.2f %% idle, %.2f %% while the overview, the topics and the stuck subscriptions are polled",
+		idle, polled)
 	once("GET", "/metrics", 1)
 	row("set a backlog quota, and see it in the stats of 100 topics", func() int {
 		testkit.Must[string](t)(call("POST", ns+"/backlogQuota", `{"limitSize":123456789,"policy":"producer_exception"}`))
 		for i, patience := 0, testkit.Deadline(t, time.Minute); i < 100; {
 			testkit.AllSucceed(t, patience.Err())
-			if strings.Contains(testkit.Must[string](t)(call("GET", fmt.Sprint("persistent/public/default/topic-", i*n/100, "/stats"), "")), ":123456789") {
+			if strings.Contains(testkit.Must[string](t)(call("GET", fmt.Sprint("persistent/public/default/topic-", i*n/100, "/stats"),
+				"")), ":123456789") {
 				i++
 			}
 		}
@@ -99,5 +102,6 @@ func cpuShare(t *testing.T, broker *harness.Proc, poll func()) float64 {
 		poll()
 		<-tick.C
 	}
-	return 100 * testkit.Must[harness.Usage](t)(harness.UsageOf(broker.PID())).Minus(before).CPU.Seconds() / time.Since(began).Seconds()
+	return 100 * testkit.Must[harness.Usage](t)(harness.UsageOf(broker.PID())).Minus(before).
+		CPU.Seconds() / time.Since(began).Seconds()
 }

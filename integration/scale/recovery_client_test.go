@@ -69,7 +69,8 @@ func (c *muxConn) write() {
 	for w := bufio.NewWriterSize(c, 64<<10); ; {
 		select {
 		case b := <-c.out:
-			if w.Write(b); len(c.out) == 0 {
+			w.Write(b)
+			if len(c.out) == 0 {
 				w.Flush()
 			}
 		case <-c.closed:
@@ -114,7 +115,9 @@ type muxSession struct {
 }
 
 func (m *muxClient) session(ctx context.Context, topic string) *muxSession {
-	s := &muxSession{ctx: ctx, conn: m.conns[m.urls[rand.N(len(m.urls))]], id: m.ids.Add(idsPerSession), inbox: make(chan muxFrame, 64)}
+	s := &muxSession{
+		ctx: ctx, conn: m.conns[m.urls[rand.N(len(m.urls))]], id: m.ids.Add(idsPerSession), inbox: make(chan muxFrame, 64),
+	}
 	m.inboxes.Store(s.id/idsPerSession, s.inbox)
 	for redirected := false; s.err == nil; redirected = true {
 		s.command(&pulsarpb.BaseCommand{
@@ -122,7 +125,8 @@ func (m *muxClient) session(ctx context.Context, topic string) *muxSession {
 			LookupTopic: &pulsarpb.CommandLookupTopic{Topic: &topic, RequestId: &s.id, Authoritative: &redirected},
 		})
 		r := s.next().GetLookupTopicResponse()
-		if s.conn = m.conns[r.GetBrokerServiceUrl()]; s.conn == nil {
+		s.conn = m.conns[r.GetBrokerServiceUrl()]
+		if s.conn == nil {
 			s.err = cmp.Or(s.err, fmt.Errorf("lookup: %v", r))
 		} else if r.GetResponse() == pulsarpb.CommandLookupTopicResponse_Connect {
 			break
@@ -146,7 +150,8 @@ func (s *muxSession) command(cmd *pulsarpb.BaseCommand) {
 // ack acknowledges one message, and asks for a receipt.
 func (s *muxSession) ack(consumer uint64, id *pulsarpb.MessageIdData) {
 	s.command(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_ACK.Enum(), Ack: &pulsarpb.CommandAck{
-		ConsumerId: &consumer, RequestId: &consumer, AckType: pulsarpb.CommandAck_Individual.Enum(), MessageId: []*pulsarpb.MessageIdData{id},
+		ConsumerId: &consumer, RequestId: &consumer, AckType: pulsarpb.CommandAck_Individual.Enum(),
+		MessageId: []*pulsarpb.MessageIdData{id},
 	}})
 }
 

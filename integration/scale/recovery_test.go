@@ -27,7 +27,8 @@ import (
 type stopwatch struct{ cpu map[int]time.Duration }
 
 func newStopwatch(title string) stopwatch {
-	fmt.Printf("| %s | s | brokers' CPU, s | bookies' CPU, s | largest broker, MiB | largest bookie, MiB |\n|---|---|---|---|---|---|\n", title)
+	fmt.Printf("| %s | s | brokers' CPU, s | bookies' CPU, s | largest broker, MiB | largest bookie, MiB "+
+		"|\n|---|---|---|---|---|---|\n", title)
 	return stopwatch{map[int]time.Duration{}}
 }
 
@@ -50,7 +51,8 @@ func (w stopwatch) row(what string, brokers, bookies []*harness.Proc, step func(
 	used(slices.Concat(brokers, bookies))
 	began := time.Now()
 	step()
-	fmt.Printf("| %s | %.3f | %.1f | %.1f | %d | %d |\n", what, time.Since(began).Seconds(), used(brokers), used(bookies), largest(brokers), largest(bookies))
+	fmt.Printf("| %s | %.3f | %.1f | %.1f | %d | %d |\n", what, time.Since(began).Seconds(), used(brokers), used(bookies),
+		largest(brokers), largest(bookies))
 }
 
 // usedTopic knows what the subscriptions of a topic have not acknowledged.
@@ -176,10 +178,12 @@ func forAll(t *testing.T, topics []usedTopic, atOnce int, step func(*usedTopic) 
 
 func startForManyTopics(t *testing.T, brokerSets ...string) *harness.Cluster {
 	t.Helper()
-	return testkit.StartCluster(t, harness.Options{Bookies: 3, Brokers: 2, BookieSets: []string{"pprofEnabled=true"}, BrokerSets: append(brokerSets,
-		"pprofEnabled=true", "forceDeleteNamespaceAllowed=true", "loadBalancerSheddingEnabled=false", "loadBalancerAutoBundleSplitEnabled=false",
-		"maxProducersPerConnection=0", "maxConsumersPerConnection=0", "maxPendingRequestsPerConnection=0",
-	)})
+	return testkit.StartCluster(t,
+		harness.Options{Bookies: 3, Brokers: 2, BookieSets: []string{"pprofEnabled=true"}, BrokerSets: append(brokerSets,
+			"pprofEnabled=true", "forceDeleteNamespaceAllowed=true", "loadBalancerSheddingEnabled=false",
+			"loadBalancerAutoBundleSplitEnabled=false",
+			"maxProducersPerConnection=0", "maxConsumersPerConnection=0", "maxPendingRequestsPerConnection=0",
+		)})
 }
 
 func connect(t *testing.T, urls ...string) *muxClient {
@@ -197,7 +201,8 @@ func TestRecoveryAmongIdleTopics(t *testing.T) {
 	}
 	ctx, topics := testkit.Deadline(t, 15*time.Minute), newTopics(*testkit.IdleTopics)
 	busy, idle := topics[:min(most, len(topics))], topics[min(most, len(topics)):]
-	c := startForManyTopics(t, fmt.Sprint("brokerClosedTopicsSweepIntervalSeconds=", sweepEvery.Seconds()), fmt.Sprint("brokerMaxOpenIdleTopics=", *testkit.IdleOpen))
+	c := startForManyTopics(t, fmt.Sprint("brokerClosedTopicsSweepIntervalSeconds=", sweepEvery.Seconds()),
+		fmt.Sprint("brokerMaxOpenIdleTopics=", *testkit.IdleOpen))
 	client := connect(t, c.URLs...)
 	use := func(u *usedTopic) error { return u.use(ctx, client, 1) }
 	w := newStopwatch(fmt.Sprint(len(topics), " topics × 6 subscriptions, ", len(busy), " of them busy"))
@@ -245,7 +250,9 @@ func TestRecoveryOfManyTopics(t *testing.T) {
 	w := newStopwatch(fmt.Sprint(len(topics), " topics × 6 subscriptions"))
 	w.row("create and use all", c.Brokers, c.Bookies, func() { useAll(3, c.URLs...) })
 	w.row("`kill -9` of everything, start, use all", c.Brokers, c.Bookies, restart)
-	w.row("acknowledge again, so that every cursor has a ledger", c.Brokers, c.Bookies, func() { forAll(t, topics, len(topics), (*usedTopic).pass) })
+	w.row("acknowledge again, so that every cursor has a ledger", c.Brokers, c.Bookies, func() {
+		forAll(t, topics, len(topics), (*usedTopic).pass)
+	})
 	w.row("`kill -9` of everything with those ledgers, start, use all", c.Brokers, c.Bookies, restart)
 	w.row("`kill -9` of a bookie, publish and deliver on all", c.Brokers, c.Bookies[1:], func() {
 		c.Bookies[0].Kill()
@@ -260,7 +267,9 @@ func TestRecoveryOfManyTopics(t *testing.T) {
 		}
 	})
 	testkit.AllSucceed(t, c.Bookies[0].Start(), c.Bookies[0].WaitReady(ctx))
-	w.row("unload the namespace", c.Brokers, c.Bookies, func() { testkit.MustAdmin(t, c.Brokers[0], "PUT", "namespaces/public/default/unload", "") })
+	w.row("unload the namespace", c.Brokers, c.Bookies, func() {
+		testkit.MustAdmin(t, c.Brokers[0], "PUT", "namespaces/public/default/unload", "")
+	})
 	terminate(c.Brokers[1])
 	w.row("use all, on one broker", c.Brokers[:1], c.Bookies, func() { useAll(1, c.URLs[0]) })
 	testkit.AllSucceed(t, c.Brokers[1].Start(), c.Brokers[1].WaitReady(ctx))
@@ -299,7 +308,8 @@ func TestRecoveryAndSeek(t *testing.T) {
 				Type: pulsarpb.BaseCommand_SEND.Enum(), Send: &pulsarpb.CommandSend{ProducerId: &s.id, SequenceId: &i},
 			}, section)
 			s.err = cmp.Or(s.err, err, bad)
-			if s.send(frame); i%window == window-1 {
+			s.send(frame)
+			if i%window == window-1 {
 				s.await(window)
 			}
 		}
@@ -314,7 +324,9 @@ func TestRecoveryAndSeek(t *testing.T) {
 		s.await(1)
 		w.row(what, c.Brokers, c.Bookies, func() {
 			s.command(&pulsarpb.BaseCommand{
-				Type: pulsarpb.BaseCommand_SEEK.Enum(), Seek: &pulsarpb.CommandSeek{ConsumerId: &s.id, RequestId: &s.id, MessagePublishTime: &at},
+				Type: pulsarpb.BaseCommand_SEEK.Enum(), Seek: &pulsarpb.CommandSeek{
+					ConsumerId: &s.id, RequestId: &s.id, MessagePublishTime: &at,
+				},
 			})
 			s.await(1)
 		})

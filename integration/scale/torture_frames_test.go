@@ -78,7 +78,8 @@ func (p *pinning) open() {
 			if i == 0 {
 				_ = testkit.Must[*pulsarpb.BaseCommand](p.T)(c.Ask(torture.Lookup(topic), pulsarpb.BaseCommand_LOOKUP_RESPONSE))
 			}
-			_ = testkit.Must[*pulsarpb.BaseCommand](p.T)(c.Ask(torture.Producer(topic, uint64(id+1)), pulsarpb.BaseCommand_PRODUCER_SUCCESS))
+			_ = testkit.Must[*pulsarpb.BaseCommand](p.T)(c.Ask(torture.Producer(topic, uint64(id+1)),
+				pulsarpb.BaseCommand_PRODUCER_SUCCESS))
 		}
 	}
 }
@@ -122,7 +123,8 @@ func (p *pinning) check(mode string, before torture.State) {
 		}
 	}
 	now := testkit.Must[torture.State](p.T)(p.watch.Now(p.ctx))
-	p.Logf("%s: %.1f MiB kept, %.1f MiB read, RSS %.1f MiB more", mode, usage/(1<<20), read/(1<<20), float64(now.RSS-before.RSS)/(1<<20))
+	p.Logf("%s: %.1f MiB kept, %.1f MiB read, RSS %.1f MiB more", mode, usage/(1<<20), read/(1<<20),
+		float64(now.RSS-before.RSS)/(1<<20))
 	// Beyond it are the roots that the loops were reading into when it was passed. AUTO begins at one and a half limits.
 	most := float64(frameLimit+4) * (1 << 20)
 	if mode == "AUTO" {

@@ -248,8 +248,8 @@ func (r *rack) unknownAcks() {
 	}
 }
 
-// manySubscribes opens consumers of a hundred subscriptions on one connection for as long as the broker lets it; refusals and the end of the
-// connection are fine.
+// manySubscribes opens consumers of a hundred subscriptions on one connection for as long as the broker lets it; refusals and the
+// end of the connection are fine.
 func (r *rack) manySubscribes() {
 	c := r.join()
 	defer c.Close()
@@ -294,7 +294,8 @@ func (r *rack) cutDialogue(step int) {
 	}
 	answers := []pulsarpb.BaseCommand_Type{
 		pulsarpb.BaseCommand_CONNECTED, pulsarpb.BaseCommand_LOOKUP_RESPONSE, pulsarpb.BaseCommand_PRODUCER_SUCCESS,
-		pulsarpb.BaseCommand_SEND_RECEIPT, pulsarpb.BaseCommand_SUCCESS, 0, 0, pulsarpb.BaseCommand_SUCCESS, pulsarpb.BaseCommand_SUCCESS,
+		pulsarpb.BaseCommand_SEND_RECEIPT, pulsarpb.BaseCommand_SUCCESS, 0, 0, pulsarpb.BaseCommand_SUCCESS,
+		pulsarpb.BaseCommand_SUCCESS,
 	}
 	total := len(bytes.Join(dialogue, nil))
 	var wg sync.WaitGroup
@@ -322,7 +323,8 @@ func (r *rack) sayPart(dialogue [][]byte, answers []pulsarpb.BaseCommand_Type, n
 		if _, err := c.Write(part); err != nil {
 			return err
 		}
-		if n -= len(part); n == 0 {
+		n -= len(part)
+		if n == 0 {
 			break
 		}
 		if answers[i] == 0 || n%2 == 0 && i > 3 { // some do not wait

@@ -36,19 +36,22 @@ func TestManySockets(t *testing.T) {
 		return now
 	}
 	dial := func(path string) (*websocket.Conn, error) {
-		conn, _, err := websocket.Dial(ctx, "ws://"+broker.HTTP+"/ws/v2/"+strings.Replace(path, "/", "/persistent/public/default/", 1), nil)
+		conn, _, err := websocket.Dial(ctx,
+			"ws://"+broker.HTTP+"/ws/v2/"+strings.Replace(path, "/", "/persistent/public/default/", 1), nil)
 		return conn, err
 	}
 	t.Log("| | seconds | CPU seconds | live heap, MiB | resident, MiB |")
 	row("no sockets")
 	sockets := make([]*websocket.Conn, n)
 	testkit.InParallel(t, n/2, func(i int) (err error) {
-		if sockets[i], err = dial(fmt.Sprintf("producer/t%d", i%topics)); err == nil {
+		sockets[i], err = dial(fmt.Sprintf("producer/t%d", i%topics))
+		if err == nil {
 			sockets[n/2+i], err = dial(fmt.Sprintf("consumer/t%d/s%d", i%topics, i))
 		}
 		return err
 	})
-	if row(fmt.Sprint(n, " sockets open")); testkit.MetricSum(t, broker, "geminga_websocket_sockets") != float64(n) {
+	row(fmt.Sprint(n, " sockets open"))
+	if testkit.MetricSum(t, broker, "geminga_websocket_sockets") != float64(n) {
 		t.Error("the metric does not count them")
 	}
 	each := n / 2 / topics

@@ -43,18 +43,23 @@ func TestAuthenticatedCluster(t *testing.T) {
 	}))
 	t.Cleanup(collector.Close)
 	secret := base64.StdEncoding.EncodeToString([]byte(strings.Repeat("PLANTED!", 4)))
-	root := strings.TrimSpace(string(testkit.Must[[]byte](t)(exec.Command(*testkit.BinDir+"/brokerd", "tokens", "create", "-sk", secret, "-s", "root").Output())))
+	root := strings.TrimSpace(string(testkit.Must[[]byte](t)(
+		exec.Command(*testkit.BinDir+"/brokerd", "tokens", "create", "-sk", secret, "-s", "root").Output())))
 	c := testkit.StartCluster(t, harness.Options{
 		Bookies: 1, Brokers: 2,
 		BrokerSets: []string{
 			"authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=root", "authenticationRefreshCheckSeconds=1",
 			"authenticationProviders=AuthenticationProviderToken,AuthenticationProviderBasic", "tokenSecretKey=data:;base64," + secret,
-			"basicAuthConf=data:,alice:" + hash, "brokerClientAuthenticationPlugin=AuthenticationToken", "brokerClientAuthenticationParameters=" + root,
-			"managedLedgerPassword=PLANTED", "tlsKeyStorePassword=PLANTED", "logLevel=debug", "pprofEnabled=true", "tokenAllowedClockSkewSeconds=60",
+			"basicAuthConf=data:,alice:" + hash, "brokerClientAuthenticationPlugin=AuthenticationToken",
+			"brokerClientAuthenticationParameters=" + root,
+			"managedLedgerPassword=PLANTED", "tlsKeyStorePassword=PLANTED", "logLevel=debug", "pprofEnabled=true",
+			"tokenAllowedClockSkewSeconds=60",
 		},
 		Env: []string{
-			"OTEL_EXPORTER_OTLP_ENDPOINT=" + collector.URL, "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf", "OTEL_EXPORTER_OTLP_HEADERS=key=PLANTED",
-			"OTEL_TRACES_SAMPLER=always_on", "OTEL_METRIC_EXPORT_INTERVAL=500", "OTEL_BSP_SCHEDULE_DELAY=100", "OTEL_BLRP_SCHEDULE_DELAY=100",
+			"OTEL_EXPORTER_OTLP_ENDPOINT=" + collector.URL, "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf",
+			"OTEL_EXPORTER_OTLP_HEADERS=key=PLANTED",
+			"OTEL_TRACES_SAMPLER=always_on", "OTEL_METRIC_EXPORT_INTERVAL=500", "OTEL_BSP_SCHEDULE_DELAY=100",
+			"OTEL_BLRP_SCHEDULE_DELAY=100",
 		},
 	})
 	call := func(b *harness.Proc, authorization, request, body string, want int) string {
@@ -65,7 +70,8 @@ func TestAuthenticatedCluster(t *testing.T) {
 		resp := testkit.Must[*http.Response](t)(http.DefaultClient.Do(req))
 		defer resp.Body.Close()
 		answer := testkit.Must[[]byte](t)(io.ReadAll(resp.Body))
-		if seen.add(answer); resp.StatusCode != want {
+		seen.add(answer)
+		if resp.StatusCode != want {
 			t.Fatalf("%s: %d %s", request, resp.StatusCode, answer)
 		}
 		return string(answer)
@@ -90,7 +96,9 @@ func TestAuthenticatedCluster(t *testing.T) {
 	shortLived := pulsar.NewAuthenticationTokenFromSupplier(func() (string, error) {
 		return key.Sign("", auth.Claims{"sub": "root", "exp": time.Now().Unix() + 1}, nil)
 	})
-	client := testkit.Must[pulsar.Client](t)(pulsar.NewClient(pulsar.ClientOptions{URL: c.URLs[0], Authentication: shortLived, Logger: plog.DefaultNopLogger()}))
+	client := testkit.Must[pulsar.Client](t)(pulsar.NewClient(pulsar.ClientOptions{
+		URL: c.URLs[0], Authentication: shortLived, Logger: plog.DefaultNopLogger(),
+	}))
 	defer client.Close()
 	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: "guarded"}))
 	accepted := func() string {
@@ -107,8 +115,13 @@ func TestAuthenticatedCluster(t *testing.T) {
 		if stats := call(b, asAlice, "GET "+topic+"/partitioned-stats", "", 200); !strings.Contains(stats, `"msgInCounter":1`) {
 			t.Errorf("%s: %s", b.Name, stats)
 		}
-		for _, path := range []string{testkit.ConfigurationPath + "/runtime", testkit.ConfigurationPath + "/values", "/status", "/debug/pprof/cmdline", "/admin/v2/brokers/health"} {
-			for _, wrong := range []string{"", "Bearer PLANTED", asRoot + "AAAA", "Basic " + base64.StdEncoding.EncodeToString([]byte("PLANTED:PLANTED"))} {
+		for _, path := range []string{
+			testkit.ConfigurationPath + "/runtime", testkit.ConfigurationPath + "/values", "/status", "/debug/pprof/cmdline",
+			"/admin/v2/brokers/health",
+		} {
+			for _, wrong := range []string{
+				"", "Bearer PLANTED", asRoot + "AAAA", "Basic " + base64.StdEncoding.EncodeToString([]byte("PLANTED:PLANTED")),
+			} {
 				call(b, wrong, "GET "+path, "", 401)
 			}
 			call(b, asRoot, "GET "+path, "", 200)
@@ -119,7 +132,9 @@ func TestAuthenticatedCluster(t *testing.T) {
 			seen.add(testkit.Must[[]byte](t)(exec.Command(b.Args[0], append([]string{command}, b.Args[2:]...)...).CombinedOutput()))
 		}
 	}
-	for _, exported := range []string{"/tokenSecretKey/", "pulsar.authentication.operation.count", "messaging.system", `reason="INVALID_TOKEN"} 10`} {
+	for _, exported := range []string{
+		"/tokenSecretKey/", "pulsar.authentication.operation.count", "messaging.system", `reason="INVALID_TOKEN"} 10`,
+	} {
 		await(exported, func() bool { return strings.Contains(seen.add(nil), exported) })
 	}
 	for _, b := range c.Brokers {

@@ -30,8 +30,9 @@ type guarded struct {
 
 func startGuarded(t *testing.T, sets ...string) *guarded {
 	secret := "data:;base64," + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("guarded!", 4)))
-	p, url := testkit.StartStandalone(t, append(sets, "authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=root", "proxyRoles=proxy",
-		"authenticationProviders=AuthenticationProviderToken", "tokenSecretKey="+secret)...)
+	p, url := testkit.StartStandalone(t,
+		append(sets, "authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=root", "proxyRoles=proxy",
+			"authenticationProviders=AuthenticationProviderToken", "tokenSecretKey="+secret)...)
 	return &guarded{t, p, url, testkit.Must[auth.Key](t)(auth.ReadSecretKey(secret))}
 }
 
@@ -42,7 +43,8 @@ func (g *guarded) token(role string) string {
 func (g *guarded) call(status int, role, request, body string) string {
 	g.t.Helper()
 	method, path, _ := strings.Cut(request, " ")
-	req := testkit.Must[*http.Request](g.t)(http.NewRequestWithContext(testkit.Deadline(g.t, time.Minute), method, "http://"+g.broker.HTTP+"/admin/v2/"+path, strings.NewReader(body)))
+	req := testkit.Must[*http.Request](g.t)(http.NewRequestWithContext(testkit.Deadline(g.t, time.Minute), method,
+		"http://"+g.broker.HTTP+"/admin/v2/"+path, strings.NewReader(body)))
 	req.Header.Set("Authorization", "Bearer "+g.token(role))
 	resp := testkit.Must[*http.Response](g.t)(http.DefaultClient.Do(req))
 	defer resp.Body.Close()
@@ -67,7 +69,9 @@ func TestOnlyAdminsDeleteCompactedMessages(t *testing.T) {
 	g, ctx := startGuarded(t), testkit.Deadline(t, time.Minute)
 	g.call(204, "root", "POST namespaces/public/default/permissions/app", `["produce","consume"]`)
 	client := g.client("app")
-	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: "prices", DisableBatching: true}))
+	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{
+		Topic: "prices", DisableBatching: true,
+	}))
 	for i := range 2 * keys {
 		testkit.Must[pulsar.MessageID](t)(producer.Send(ctx, &pulsar.ProducerMessage{Key: fmt.Sprint(i % keys), Payload: []byte("v")}))
 	}
@@ -76,7 +80,9 @@ func TestOnlyAdminsDeleteCompactedMessages(t *testing.T) {
 		time.Sleep(20 * time.Millisecond)
 	}
 	compacted := func() (n int) {
-		r := testkit.Must[pulsar.Reader](t)(client.CreateReader(pulsar.ReaderOptions{Topic: "prices", StartMessageID: pulsar.EarliestMessageID(), ReadCompacted: true}))
+		r := testkit.Must[pulsar.Reader](t)(client.CreateReader(pulsar.ReaderOptions{
+			Topic: "prices", StartMessageID: pulsar.EarliestMessageID(), ReadCompacted: true,
+		}))
 		defer r.Close()
 		for ; r.HasNext(); n++ {
 			testkit.Must[pulsar.Message](t)(r.Next(ctx))
@@ -108,7 +114,9 @@ func (g *guarded) askAsProxy(role string, connect *pulsarpb.CommandConnect, topi
 	defer c.Close()
 	connect.ClientVersion, connect.ProtocolVersion = new("test"), new(int32(protocol.Version))
 	connect.AuthMethodName, connect.AuthData = new("token"), []byte(g.token(role))
-	frame := testkit.Must[[]byte](g.t)(protocol.AppendCommand(nil, &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_CONNECT.Enum(), Connect: connect}))
+	frame := testkit.Must[[]byte](g.t)(protocol.AppendCommand(nil, &pulsarpb.BaseCommand{
+		Type: pulsarpb.BaseCommand_CONNECT.Enum(), Connect: connect,
+	}))
 	if _, err := c.Ask(frame, pulsarpb.BaseCommand_CONNECTED); err != nil {
 		return "at CONNECT: " + err.Error()
 	}
@@ -126,12 +134,15 @@ func TestBehindPulsarsProxies(t *testing.T) {
 	named := func(role string) *pulsarpb.CommandConnect { return &pulsarpb.CommandConnect{OriginalPrincipal: &role} }
 	relayed := func(role, token string) *pulsarpb.CommandConnect {
 		c := named(role)
-		if c.ProxyVersion = new("4.0.8"); token != "" {
+		c.ProxyVersion = new("4.0.8")
+		if token != "" {
 			c.OriginalAuthMethod, c.OriginalAuthData = new("token"), &token
 		}
 		return c
 	}
-	for _, setting := range []string{"authenticateOriginalAuthData=true", "authenticateOriginalAuthData=false", "anonymousUserRole=guest"} {
+	for _, setting := range []string{
+		"authenticateOriginalAuthData=true", "authenticateOriginalAuthData=false", "anonymousUserRole=guest",
+	} {
 		t.Run(setting, func(t *testing.T) {
 			t.Parallel()
 			g := startGuarded(t, setting)

@@ -38,7 +38,8 @@ type tlsBroker struct {
 
 func newTLSRig(t *testing.T) *tlsRig {
 	r := &tlsRig{T: t, ca: testkit.Must[*certs.CA](t)(certs.NewCA("test", 0))}
-	r.broker = testkit.Must[certs.Options](t)(r.ca.IssueFiles(t.TempDir(), certs.Request{Name: "broker", Hosts: []string{"127.0.0.1"}}))
+	r.broker = testkit.Must[certs.Options](t)(r.ca.IssueFiles(t.TempDir(),
+		certs.Request{Name: "broker", Hosts: []string{"127.0.0.1"}}))
 	r.app = testkit.Must[certs.Options](t)(r.ca.IssueFiles(t.TempDir(), certs.Request{Name: "app"}))
 	return r
 }
@@ -60,10 +61,13 @@ func (r *tlsRig) start(c *harness.Cluster, sets ...string) tlsBroker {
 		"brokerServicePortTls="+strings.Split(b.service, ":")[1], "webServicePortTls="+strings.Split(b.web, ":")[1],
 		"advertisedListeners="+out, "bindAddresses="+out, "tlsCertRefreshCheckDurationSec=0",
 		"tlsCertificateFilePath="+r.broker.CertFile, "tlsKeyFilePath="+r.broker.KeyFile, "tlsTrustCertsFilePath="+r.broker.TrustFile,
-		"brokerClientCertificateFilePath="+r.app.CertFile, "brokerClientKeyFilePath="+r.app.KeyFile, "brokerClientTrustCertsFilePath="+r.app.TrustFile)...))
+		"brokerClientCertificateFilePath="+r.app.CertFile, "brokerClientKeyFilePath="+r.app.KeyFile,
+		"brokerClientTrustCertsFilePath="+r.app.TrustFile)...))
 	c.Brokers = append(c.Brokers, b.Proc)
 	testkit.Must[any](r.T)(nil, b.Start())
-	r.until("brokerd health passes", func() bool { return exec.Command(b.Args[0], append([]string{"health"}, b.Args[2:]...)...).Run() == nil })
+	r.until("brokerd health passes", func() bool {
+		return exec.Command(b.Args[0], append([]string{"health"}, b.Args[2:]...)...).Run() == nil
+	})
 	return b
 }
 
@@ -94,7 +98,8 @@ func (r *tlsRig) get(web, path string) string {
 func (r *tlsRig) lookup(service, topic string) *pulsarpb.CommandLookupTopicResponse {
 	c := testkit.Must[*torture.Client](r.T)(torture.JoinTLS(service, "", r.config(r.app)))
 	defer c.Close()
-	return testkit.Must[*pulsarpb.BaseCommand](r.T)(c.Ask(torture.Lookup(topic), pulsarpb.BaseCommand_LOOKUP_RESPONSE)).LookupTopicResponse
+	return testkit.Must[*pulsarpb.BaseCommand](r.T)(c.Ask(torture.Lookup(topic), pulsarpb.BaseCommand_LOOKUP_RESPONSE)).
+		LookupTopicResponse
 }
 
 func (r *tlsRig) producer(who certs.Options, service, topic string) (pulsar.Producer, error) {
@@ -115,7 +120,9 @@ func TestBrokersWithOnlyTLS(t *testing.T) {
 	})
 	old := r.config(r.app)
 	old.MaxVersion = tls.VersionTLS12
-	for name, config := range map[string]*tls.Config{"no TLS": nil, "TLS 1.2": old, "no certificate": r.config(certs.Options{}), "another CA": r.config(newTLSRig(t).app)} {
+	for name, config := range map[string]*tls.Config{
+		"no TLS": nil, "TLS 1.2": old, "no certificate": r.config(certs.Options{}), "another CA": r.config(newTLSRig(t).app),
+	} {
 		if _, err := torture.JoinTLS(a.service, "", config); err == nil {
 			t.Errorf("connected with %s", name)
 		}
@@ -140,7 +147,8 @@ func TestBrokersWithOnlyTLS(t *testing.T) {
 		var at struct{ BrokerURL, BrokerURLTLS, HTTPURL, HTTPURLTLS string }
 		json.Unmarshal([]byte(r.get(asked.outWeb, "/lookup/v2/topic"+path+"-partition-0")), &at)
 		binary := r.lookup(asked.outService, topic+"-partition-0")
-		if fmt.Sprint(at) != fmt.Sprintf("{ pulsar+ssl://%s  https://%s}", b.outService, b.outWeb) || binary.GetBrokerServiceUrlTls() != at.BrokerURLTLS || binary.BrokerServiceUrl != nil {
+		if fmt.Sprint(at) != fmt.Sprintf("{ pulsar+ssl://%s  https://%s}", b.outService, b.outWeb) ||
+			binary.GetBrokerServiceUrlTls() != at.BrokerURLTLS || binary.BrokerServiceUrl != nil {
 			t.Errorf("lookups at %s: %+v and %v", asked.Name, at, binary)
 		}
 	}
@@ -184,12 +192,15 @@ func TestOwnerWithoutTLS(t *testing.T) {
 func TestUntrustedCertificateGivesNoRole(t *testing.T) {
 	t.Parallel()
 	r := newTLSRig(t)
-	b := r.start(testkit.StartCluster(t, harness.Options{Bookies: 1}), "tlsAllowInsecureConnection=true", "authenticationEnabled=true",
+	b := r.start(testkit.StartCluster(t, harness.Options{Bookies: 1}), "tlsAllowInsecureConnection=true",
+		"authenticationEnabled=true",
 		"authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderTls",
 		"brokerClientTlsEnabled=true", "brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationTls",
 		"brokerClientAuthenticationParameters=tlsCertFile:"+r.app.CertFile+",tlsKeyFile:"+r.app.KeyFile)
 	connect := testkit.Must[[]byte](t)(protocol.AppendCommand(nil, &pulsarpb.BaseCommand{
-		Type: pulsarpb.BaseCommand_CONNECT.Enum(), Connect: &pulsarpb.CommandConnect{ClientVersion: new("test"), AuthMethodName: new("tls")},
+		Type: pulsarpb.BaseCommand_CONNECT.Enum(), Connect: &pulsarpb.CommandConnect{
+			ClientVersion: new("test"), AuthMethodName: new("tls"),
+		},
 	}))
 	for want, who := range map[int]certs.Options{200: r.app, 401: newTLSRig(t).app} {
 		if code, text := r.rest(who, "GET", "https://"+b.web+"/admin/v2/tenants", ""); code != want {

@@ -106,7 +106,8 @@ func (c *campaign) lose(early bool) {
 			refused()
 		}
 		awaitMembers(c.ctx, c.T, c.cluster.Bookies, p.Name)
-		c.report.took(c.bookies, "from the loss of a bookie until its replicas are on others, 10 s of grace included", time.Since(begun))
+		c.report.took(c.bookies,
+			"from the loss of a bookie until its replicas are on others, 10 s of grace included", time.Since(begun))
 	})
 	if !early {
 		refused()

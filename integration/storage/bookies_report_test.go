@@ -52,10 +52,12 @@ func (r *report) checked(acked int64, f ledgers.Found) {
 
 // print writes the table, a row for each kind of fault: times without a receipt as median / 99th of a hundred / longest.
 func (r *report) print() {
-	fmt.Printf("\n%d entries acknowledged in %d clusters, in %d ledgers (and %d that were deleted); every copy read and compared: %d entries\n\n",
+	fmt.Printf("\n%d entries acknowledged in %d clusters, in %d ledgers (and %d that were deleted); every copy read and "+
+		"compared: %d entries\n\n",
 		r.acked, r.clusters, r.ledgers, r.deleted, r.copies)
 	if len(r.rows) > 0 {
-		fmt.Println("| bookies | fault | times | no receipt at all, s: p50 / p99 / max | worst writer that goes on in another group | worst writer that waits for its group |\n|---|---|---|---|---|---|")
+		fmt.Println("| bookies | fault | times | no receipt at all, s: p50 / p99 / max | worst writer that goes on in another group " +
+			"| worst writer that waits for its group |\n|---|---|---|---|---|---|")
 	}
 	for _, k := range sorted(r.rows) {
 		rows := r.rows[k]
@@ -66,7 +68,8 @@ func (r *report) print() {
 	}
 	fmt.Println("\n| bookies | what | times | it took, s: p50 / p99 / max |\n|---|---|---|---|")
 	for _, k := range sorted(r.times) {
-		fmt.Printf("| %d | %s | %d | %s |\n", k.bookies, k.kind, len(r.times[k]), spread(r.times[k], func(d time.Duration) time.Duration { return d }))
+		fmt.Printf("| %d | %s | %d | %s |\n", k.bookies, k.kind, len(r.times[k]),
+			spread(r.times[k], func(d time.Duration) time.Duration { return d }))
 	}
 	fmt.Println()
 }

@@ -38,7 +38,10 @@ func startCampaign(t *testing.T, limit time.Duration, r *report, o harness.Optio
 		seed = uint64(time.Now().UnixNano())
 	}
 	t.Logf("-bookies.seed %d", seed)
-	c := &campaign{T: t, bookies: o.Bookies, ctx: testkit.Deadline(t, limit), rnd: rand.New(rand.NewPCG(seed, uint64(o.Bookies))), replicas: 3, report: r}
+	c := &campaign{
+		T: t, bookies: o.Bookies, ctx: testkit.Deadline(t, limit), rnd: rand.New(rand.NewPCG(seed, uint64(o.Bookies))),
+		replicas: 3, report: r,
+	}
 	c.cluster = testkit.StartCluster(t, o)
 	var addresses []string
 	for _, p := range c.cluster.Bookies {
@@ -97,7 +100,8 @@ func (c *campaign) measure(kind string, f func()) {
 	c.progress(kind)
 	gaps := c.session.Gaps()
 	c.report.note(c.bookies, kind, gaps)
-	c.Logf("%s: no receipt at all for %v; for the worst writer that moves %v, that waits %v", kind, testkit.Round(gaps.Any), testkit.Round(gaps.Moving), testkit.Round(gaps.Waiting))
+	c.Logf("%s: no receipt at all for %v; for the worst writer that moves %v, that waits %v", kind, testkit.Round(gaps.Any),
+		testkit.Round(gaps.Moving), testkit.Round(gaps.Waiting))
 }
 
 // pause is a random moment in which everything goes on.
@@ -122,7 +126,8 @@ func (c *campaign) finish() {
 		addresses = append(addresses, p.GRPC)
 	}
 	found, err := c.session.CheckReplicas(c.ctx, addresses, c.replicas)
-	c.Logf("%d entries acknowledged; %d ledgers, %d deleted ones, %d copies of entries read at the bookies; while faults went on %d entries read, %d reads without answer",
+	c.Logf("%d entries acknowledged; %d ledgers, %d deleted ones, %d copies of entries read at the bookies; while faults went on "+
+		"%d entries read, %d reads without answer",
 		c.session.Acked.Load(), found.Ledgers, found.Deleted, found.Entries, c.session.Read.Load(), c.session.Unread.Load())
 	if err != nil {
 		c.Fatal(err)

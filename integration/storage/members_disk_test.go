@@ -45,7 +45,8 @@ func TestMembersDisksFull(t *testing.T) {
 	filler := func(p *harness.Proc) string { return filepath.Join(disk(p.Name), "somebody-elses") }
 	testkit.FillDisk(t, filler(c.Bookies[at]))
 	testkit.AwaitReadOnly(ctx, t, c.Bookies[at])
-	t.Logf("the disk of %s, which leads the metadata, is full; publishing after %v", lead, s.Progress(ctx, t, 2000, "one disk is full"))
+	t.Logf("the disk of %s, which leads the metadata, is full; publishing after %v", lead,
+		s.Progress(ctx, t, 2000, "one disk is full"))
 	newTopic("-one")
 
 	for _, p := range c.Bookies {

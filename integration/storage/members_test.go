@@ -21,7 +21,8 @@ func TestMetadataMembersMove(t *testing.T) {
 	t.Parallel()
 	ctx := testkit.Deadline(t, 8*time.Minute)
 	c := testkit.StartCluster(t, harness.Options{
-		Bookies: 3, Brokers: 2, BookieSets: []string{"lostBookieRecoveryDelay=10"}, BrokerSets: []string{"brokerDeduplicationEnabled=true"},
+		Bookies: 3, Brokers: 2, BookieSets: []string{"lostBookieRecoveryDelay=10"},
+		BrokerSets: []string{"brokerDeduplicationEnabled=true"},
 	})
 	for _, id := range []string{"bookie-4", "bookie-5"} {
 		testkit.Restart(ctx, t, testkit.Must[*harness.Proc](t)(c.NewBookie(id)))

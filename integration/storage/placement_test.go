@@ -19,7 +19,8 @@ func TestReplicasMove(t *testing.T) {
 	t.Parallel()
 	ctx := testkit.Deadline(t, 6*time.Minute)
 	c := testkit.StartCluster(t, harness.Options{
-		Bookies: 5, Brokers: 2, BookieSets: []string{"lostBookieRecoveryDelay=10"}, BrokerSets: []string{"brokerDeduplicationEnabled=true"},
+		Bookies: 5, Brokers: 2, BookieSets: []string{"lostBookieRecoveryDelay=10"},
+		BrokerSets: []string{"brokerDeduplicationEnabled=true"},
 	})
 	topic := testkit.TopicName(t)
 	client := testkit.NewClient(t, c.URLs[0]+","+c.URLs[1][len("pulsar://"):])
@@ -72,8 +73,8 @@ func TestReplicasMove(t *testing.T) {
 	testkit.Verify(ctx, t, client, s.Log)
 }
 
-// TestClusterGrows begins with one bookie and gets two more while messages flow. Then the first one is killed, which was all there
-// was: the others have the metadata and every message with a receipt, and take more.
+// TestClusterGrows begins with one bookie and gets two more while messages flow. Then the first one is killed, which was all
+// there was: the others have the metadata and every message with a receipt, and take more.
 func TestClusterGrows(t *testing.T) {
 	t.Parallel()
 	ctx := testkit.Deadline(t, 2*time.Minute)

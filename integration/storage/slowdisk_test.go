@@ -21,7 +21,8 @@ import (
 func hangSyncs(ctx context.Context, t *testing.T, p *harness.Proc) (release func()) {
 	t.Helper()
 	const syncs = "fsync,fdatasync"
-	strace := exec.CommandContext(ctx, "strace", "-f", "-o", os.DevNull, "-p", strconv.Itoa(p.PID()), "-e", "trace="+syncs, "-e", "inject="+syncs+":delay_enter=60s")
+	strace := exec.CommandContext(ctx, "strace", "-f", "-o", os.DevNull, "-p", strconv.Itoa(p.PID()), "-e", "trace="+syncs, "-e",
+		"inject="+syncs+":delay_enter=60s")
 	notes := bufio.NewReader(testkit.Must[io.ReadCloser](t)(strace.StderrPipe()))
 	if err := strace.Start(); err != nil {
 		t.Skipf("cannot delay system calls: %v", err)

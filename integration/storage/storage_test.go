@@ -38,7 +38,8 @@ func TestCatchUp(t *testing.T) {
 	away.Kill()
 	begun := time.Now()
 	write(ctx, t, client, topic+"-bulk", *testkit.StorageMB)
-	t.Logf("%s is away; %d MiB written in %v; latency meanwhile: %s", away.Name, *testkit.StorageMB, time.Since(begun), p.summary(ctx, t, 1))
+	t.Logf("%s is away; %d MiB written in %v; latency meanwhile: %s", away.Name, *testkit.StorageMB, time.Since(begun),
+		p.summary(ctx, t, 1))
 	others := slices.DeleteFunc(slices.Clone(c.Bookies), func(p *harness.Proc) bool { return p == away })
 	compactLogs(ctx, t, c, client, topic+"-bulk", others)
 	t.Logf("latency afterwards: %s", p.summary(ctx, t, 100))
@@ -66,7 +67,9 @@ func TestCatchUp(t *testing.T) {
 
 // compactLogs writes to a topic until each of the bookies has taken two more snapshots of its group. A log is compacted
 // only up to the older snapshot, and a quick disk takes all of a test's messages between two of them.
-func compactLogs(ctx context.Context, t *testing.T, c *harness.Cluster, client pulsar.Client, topic string, bookies []*harness.Proc) {
+func compactLogs(
+	ctx context.Context, t *testing.T, c *harness.Cluster, client pulsar.Client, topic string, bookies []*harness.Proc,
+) {
 	t.Helper()
 	line := regexp.MustCompile(fmt.Sprintf(`"took a snapshot".* group=%d `, testkit.Must[uint32](t)(c.GroupOf(ctx, topic))))
 	snapshots := func(p *harness.Proc) int { return len(line.FindAllString(p.Tail(math.MaxInt), -1)) }
@@ -100,7 +103,9 @@ type probe struct {
 
 func startProbe(ctx context.Context, t *testing.T, client pulsar.Client, topic string) *probe {
 	t.Helper()
-	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: topic, DisableBatching: true, SendTimeout: -1}))
+	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{
+		Topic: topic, DisableBatching: true, SendTimeout: -1,
+	}))
 	p := &probe{done: make(chan struct{})}
 	ctx, p.cancel = context.WithCancel(ctx)
 	go func() {
@@ -160,11 +165,12 @@ func write(ctx context.Context, t *testing.T, client pulsar.Client, topic string
 	}))
 	defer producer.Close()
 	for range mb * 16 {
-		producer.SendAsync(ctx, &pulsar.ProducerMessage{Payload: make([]byte, 64<<10)}, func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
-			if err != nil && ctx.Err() == nil {
-				t.Errorf("a message of %s: %v", topic, err)
-			}
-		})
+		producer.SendAsync(ctx, &pulsar.ProducerMessage{Payload: make([]byte, 64<<10)},
+			func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
+				if err != nil && ctx.Err() == nil {
+					t.Errorf("a message of %s: %v", topic, err)
+				}
+			})
 	}
 	if err := producer.FlushWithCtx(ctx); err != nil {
 		t.Fatal(err)

@@ -19,17 +19,21 @@ import (
 )
 
 // TestDamageNobodyCanRepairIsSaid turns a bit of a stored message where there is one bookie only. The process runs, says what
-// is lost on its readiness endpoint, also after another start, and does not say so before. When the loss is accepted the topic goes on with
-// what was before.
+// is lost on its readiness endpoint, also after another start, and does not say so before. When the loss is accepted the topic
+// goes on with what was before.
 func TestDamageNobodyCanRepairIsSaid(t *testing.T) {
 	t.Parallel()
 	ctx := testkit.Deadline(t, 2*time.Minute)
 	dir := testkit.WorkDir(t)
 	c := testkit.StartCluster(t, harness.Options{Dir: dir, Bookies: 1, Brokers: 1})
 	client := testkit.NewClient(t, c.URLs[0])
-	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: testkit.TopicName(t), DisableBatching: true}))
+	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{
+		Topic: testkit.TopicName(t), DisableBatching: true,
+	}))
 	for i := range 50 {
-		testkit.Must[pulsar.MessageID](t)(producer.Send(ctx, &pulsar.ProducerMessage{Payload: fmt.Appendf(nil, "message %d of many", i)}))
+		testkit.Must[pulsar.MessageID](t)(producer.Send(ctx, &pulsar.ProducerMessage{
+			Payload: fmt.Appendf(nil, "message %d of many", i),
+		}))
 	}
 	testkit.WaitStatus(ctx, t, c.Bookies[0].HTTP, http.StatusOK)
 	c.Bookies[0].Kill()
@@ -53,7 +57,9 @@ func TestDamageNobodyCanRepairIsSaid(t *testing.T) {
 		t.Fatal(err)
 	}
 	testkit.Must[pulsar.MessageID](t)(producer.Send(ctx, &pulsar.ProducerMessage{Payload: []byte("goes on")}))
-	reader := testkit.Must[pulsar.Reader](t)(client.CreateReader(pulsar.ReaderOptions{Topic: producer.Topic(), StartMessageID: pulsar.EarliestMessageID()}))
+	reader := testkit.Must[pulsar.Reader](t)(client.CreateReader(pulsar.ReaderOptions{
+		Topic: producer.Topic(), StartMessageID: pulsar.EarliestMessageID(),
+	}))
 	defer reader.Close()
 	for i := range 21 {
 		want := fmt.Sprintf("message %d of many", i)

@@ -21,8 +21,12 @@ import (
 // checkKnownWorkload is the first use of a cluster: 100 messages of 1,000 bytes are published and received, and 60 acknowledged.
 func checkKnownWorkload(t *testing.T, c *harness.Cluster, r *otlptest.Receiver) {
 	ctx, client := testkit.Deadline(t, 2*time.Minute), testkit.NewClient(t, c.URLs[0])
-	consumer := testkit.Must[pulsar.Consumer](t)(client.Subscribe(pulsar.ConsumerOptions{Topic: "known", SubscriptionName: "s", Type: pulsar.Shared, AckWithResponse: true}))
-	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: "known", Name: "p", DisableBatching: true}))
+	consumer := testkit.Must[pulsar.Consumer](t)(client.Subscribe(pulsar.ConsumerOptions{
+		Topic: "known", SubscriptionName: "s", Type: pulsar.Shared, AckWithResponse: true,
+	}))
+	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{
+		Topic: "known", Name: "p", DisableBatching: true,
+	}))
 	for i := range 100 {
 		testkit.Must[pulsar.MessageID](t)(producer.Send(ctx, &pulsar.ProducerMessage{Payload: make([]byte, 1000)}))
 		if m := testkit.Must[pulsar.Message](t)(consumer.Receive(ctx)); i < 60 {
@@ -33,8 +37,9 @@ func checkKnownWorkload(t *testing.T, c *harness.Cluster, r *otlptest.Receiver) 
 	}
 	const entry = 1000 + 10 + 15 // payload; magic number, checksum and size; the client's metadata
 	totals := map[float64]string{
-		0:  "consumer.message.redeliver.count topic.subscription.delayed.entry.count topic.publish.rate.limit.count",
-		1:  "topic.producer.count topic.consumer.count topic.subscription.count managed_ledger.count managed_ledger.ledger.rollover.count",
+		0: "consumer.message.redeliver.count topic.subscription.delayed.entry.count topic.publish.rate.limit.count",
+		1: "topic.producer.count topic.consumer.count topic.subscription.count managed_ledger.count " +
+			"managed_ledger.ledger.rollover.count",
 		40: "managed_ledger.backlog.count consumer.message.unack.count geminga.broker.subscription.backlog",
 		60: "consumer.message.ack.count",
 		100: `message.incoming.count message.outgoing.count topic.message.incoming.count topic.message.outgoing.count
@@ -108,7 +113,9 @@ func (d *documentedMetric) check(m otlptest.Metric, before, after map[string]flo
 func useRareMetrics(t *testing.T, c *harness.Cluster) {
 	client, schema := testkit.NewClient(t, c.URLs[0]), pulsar.NewStringSchema(nil)
 	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: "rare", Schema: schema}))
-	consumer := testkit.Must[pulsar.Consumer](t)(client.Subscribe(pulsar.ConsumerOptions{Topic: "rare", SubscriptionName: "s", Schema: schema}))
+	consumer := testkit.Must[pulsar.Consumer](t)(client.Subscribe(pulsar.ConsumerOptions{
+		Topic: "rare", SubscriptionName: "s", Schema: schema,
+	}))
 	testkit.Must[pulsar.MessageID](t)(producer.Send(testkit.Deadline(t, time.Minute), &pulsar.ProducerMessage{Value: "text"}))
 	if err := consumer.SeekByTime(time.Now()); err != nil {
 		t.Fatal(err)

@@ -37,12 +37,15 @@ func TestCollector(t *testing.T) {
 			if err := os.WriteFile(config, fmt.Appendf(nil, collectorConfig, listener, address, r.URL), 0o644); err != nil {
 				t.Fatal(err)
 			}
-			collector := &harness.Proc{Name: "otelcol", Args: []string{*testkit.Otelcol, "--config", config}, Log: filepath.Join(dir, "otelcol.log")}
+			collector := &harness.Proc{
+				Name: "otelcol", Args: []string{*testkit.Otelcol, "--config", config}, Log: filepath.Join(dir, "otelcol.log"),
+			}
 			if err := collector.Start(); err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(collector.Kill)
-			for ctx := testkit.Deadline(t, time.Minute); !strings.Contains(collector.Tail(100), "Everything is ready"); time.Sleep(50 * time.Millisecond) {
+			for ctx := testkit.Deadline(t, time.Minute); !strings.Contains(collector.Tail(100),
+				"Everything is ready"); time.Sleep(50 * time.Millisecond) {
 				if ctx.Err() != nil {
 					t.Fatal(collector.Tail(100))
 				}

@@ -34,7 +34,8 @@ func startExporting(t *testing.T, endpoint, protocol string, brokerSets ...strin
 		Bookies: 3, Brokers: 1, BookieSets: []string{"logFormat=json"},
 		BrokerSets: append(brokerSets, "logFormat=json", "logLevel=debug", "clusterName=harness"),
 		Env: []string{
-			"OTEL_EXPORTER_OTLP_ENDPOINT=" + endpoint, "OTEL_EXPORTER_OTLP_PROTOCOL=" + protocol, "OTEL_TRACES_SAMPLER=parentbased_always_on",
+			"OTEL_EXPORTER_OTLP_ENDPOINT=" + endpoint, "OTEL_EXPORTER_OTLP_PROTOCOL=" + protocol,
+			"OTEL_TRACES_SAMPLER=parentbased_always_on",
 			"OTEL_METRIC_EXPORT_INTERVAL=500", "OTEL_BSP_SCHEDULE_DELAY=100", "OTEL_BLRP_SCHEDULE_DELAY=100",
 		},
 	})
@@ -43,9 +44,13 @@ func startExporting(t *testing.T, endpoint, protocol string, brokerSets ...strin
 // Broker entry metadata makes the topic copy each entry, which must keep its trace.
 func TestOTLP(t *testing.T) {
 	r := startReceiver(t)
-	c := startExporting(t, r.URL, "", "brokerEntryMetadataInterceptors=org.apache.pulsar.common.intercept.AppendBrokerTimestampMetadataInterceptor")
+	c := startExporting(t, r.URL, "",
+		"brokerEntryMetadataInterceptors=org.apache.pulsar.common.intercept.AppendBrokerTimestampMetadataInterceptor")
 	t.Run("version", func(t *testing.T) { checkVersions(t, c, r) })
-	t.Run("traces and logs", func(t *testing.T) { checkTraces(t, c, r); checkLogs(t, c, r) })
+	t.Run("traces and logs", func(t *testing.T) {
+		checkTraces(t, c, r)
+		checkLogs(t, c, r)
+	})
 	t.Run("non-persistent", func(t *testing.T) { checkNonPersistentTrace(t, c, r) })
 	t.Run("failed append", func(t *testing.T) { checkFailedTrace(t, c, r) })
 	if err := c.Brokers[0].Term(time.Minute); err != nil {
@@ -74,7 +79,8 @@ func checkVersions(t *testing.T, c *harness.Cluster, r *otlptest.Receiver) {
 			return nil
 		})
 		res, build := info.Resource, info.Points[0].Attributes
-		if res["service.name"] != service || res["service.version"] != version || res["pulsar.cluster"] != "harness" || build["version"] != version {
+		if res["service.name"] != service || res["service.version"] != version || res["pulsar.cluster"] != "harness" ||
+			build["version"] != version {
 			t.Errorf("the admin API says %q, OTLP %+v", version, info)
 		}
 		printed := string(testkit.Must[[]byte](t)(exec.Command(p.Args[0], "--version").Output()))
@@ -107,7 +113,8 @@ func checkLogs(t *testing.T, c *harness.Cluster, r *otlptest.Receiver) {
 	for _, p := range c.All() {
 		service, instance := identityOf(c, p)
 		awaitRecord(t, r, func(l otlptest.Log) bool {
-			return l.Body == service+" listens" && l.Severity == "INFO" && l.Resource["service.instance.id"] == instance && l.Attributes["http"] == p.HTTP
+			return l.Body == service+" listens" && l.Severity == "INFO" && l.Resource["service.instance.id"] == instance &&
+				l.Attributes["http"] == p.HTTP
 		})
 		lines := strings.Split(p.Tail(math.MaxInt), "\n")
 		for _, text := range lines[1 : len(lines)-1] { // the first is the harness's, the last may be half written

@@ -33,7 +33,9 @@ func tracedMessage(trace int, flags string) *pulsar.ProducerMessage {
 
 // tree prints the spans below a parent in the order of their starts, without the tries that failed.
 func tree(got *otlptest.Received, trace, parent string) string {
-	children := slices.DeleteFunc(slices.Clone(got.Spans), func(s otlptest.Span) bool { return s.Trace != trace || s.Parent != parent || s.Error != "" })
+	children := slices.DeleteFunc(slices.Clone(got.Spans), func(s otlptest.Span) bool {
+		return s.Trace != trace || s.Parent != parent || s.Error != ""
+	})
 	slices.SortFunc(children, func(a, b otlptest.Span) int { return int(a.Start - b.Start) })
 	var out []string
 	for _, s := range children {
@@ -80,8 +82,12 @@ func awaitSpan(t *testing.T, r *otlptest.Receiver, is func(otlptest.Span) bool) 
 func checkTraces(t *testing.T, c *harness.Cluster, r *otlptest.Receiver) {
 	const topic = "persistent://public/default/traced"
 	ctx, client := testkit.Deadline(t, 2*time.Minute), testkit.NewClient(t, c.URLs[0])
-	single := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: topic, Name: "single", DisableBatching: true}))
-	batching := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: topic, BatchingMaxPublishDelay: time.Hour}))
+	single := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{
+		Topic: topic, Name: "single", DisableBatching: true,
+	}))
+	batching := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{
+		Topic: topic, BatchingMaxPublishDelay: time.Hour,
+	}))
 	id := testkit.Must[pulsar.MessageID](t)(single.Send(ctx, tracedMessage(1, "01")))
 	testkit.Must[pulsar.MessageID](t)(single.Send(ctx, &pulsar.ProducerMessage{Payload: make([]byte, 10_000)}))
 	for i, flags := range []string{"00", "01", "01"} {
@@ -111,7 +117,8 @@ func checkTraces(t *testing.T, c *harness.Cluster, r *otlptest.Receiver) {
 
 func checkNonPersistentTrace(t *testing.T, c *harness.Cluster, r *otlptest.Receiver) {
 	const topic = "non-persistent://public/default/traced"
-	producer := testkit.Must[pulsar.Producer](t)(testkit.NewClient(t, c.URLs[0]).CreateProducer(pulsar.ProducerOptions{Topic: topic}))
+	producer := testkit.Must[pulsar.Producer](t)(
+		testkit.NewClient(t, c.URLs[0]).CreateProducer(pulsar.ProducerOptions{Topic: topic}))
 	testkit.Must[pulsar.MessageID](t)(producer.Send(testkit.Deadline(t, time.Minute), tracedMessage(5, "01")))
 	awaitTree(t, r, traceID(5), applicationSpan, "publish "+topic+"@brokerd")
 }
@@ -119,10 +126,14 @@ func checkNonPersistentTrace(t *testing.T, c *harness.Cluster, r *otlptest.Recei
 // checkFailedTrace freezes the bookie that an append goes to, and kills it: the trace shows that try, and the one that worked.
 func checkFailedTrace(t *testing.T, c *harness.Cluster, r *otlptest.Receiver) {
 	ctx := testkit.Deadline(t, 2*time.Minute)
-	producer := testkit.Must[pulsar.Producer](t)(testkit.NewClient(t, c.URLs[0]).CreateProducer(pulsar.ProducerOptions{Topic: testkit.TopicName(t), SendTimeout: -1}))
+	producer := testkit.Must[pulsar.Producer](t)(testkit.NewClient(t, c.URLs[0]).CreateProducer(pulsar.ProducerOptions{
+		Topic: testkit.TopicName(t), SendTimeout: -1,
+	}))
 	testkit.Must[pulsar.MessageID](t)(producer.Send(ctx, tracedMessage(6, "01")))
 	sync := awaitSpan(t, r, func(s otlptest.Span) bool { return s.Trace == traceID(6) && s.Name == "journal sync" })
-	leader := c.Bookies[slices.IndexFunc(c.Bookies, func(p *harness.Proc) bool { return p.Name == sync.Resource["service.instance.id"] })]
+	leader := c.Bookies[slices.IndexFunc(c.Bookies, func(p *harness.Proc) bool {
+		return p.Name == sync.Resource["service.instance.id"]
+	})]
 	if err := leader.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}

@@ -32,18 +32,21 @@ func (s *Server) assemble() (err error) {
 		return err
 	}
 	s.Catalog = catalog.New(s.catalogOptions(calls.SchemaCall), s.Metadata, s.Lifecycle)
-	if s.Owners, err = ownership.New(s.ownershipOptions(), s.Metadata, s.Catalog.Namespaces, s.Lifecycle); err != nil {
+	s.Owners, err = ownership.New(s.ownershipOptions(), s.Metadata, s.Catalog.Namespaces, s.Lifecycle)
+	if err != nil {
 		return err
 	}
 	self := replicator.Self{Cluster: o.ClusterName, Version: o.Version, MaxMessageSize: o.MaxMessageSize}
 	s.Replicators = replicator.New(o.Replication, self, s.log, s.Metadata, s.Catalog)
 	s.PeerClients = peerclients.New(s.Metadata, s.log)
 	if o.Transactions.Enabled {
-		if s.Transactions, err = transactions.New(o.Transactions, s.transactionsEnv()); err != nil {
+		s.Transactions, err = transactions.New(o.Transactions, s.transactionsEnv())
+		if err != nil {
 			return err
 		}
 	}
-	if s.Topics, err = serving.New(s.servingOptions(), s.Metadata, s.Catalog, s.Owners, s.Lifecycle); err != nil {
+	s.Topics, err = serving.New(s.servingOptions(), s.Metadata, s.Catalog, s.Owners, s.Lifecycle)
+	if err != nil {
 		return err
 	}
 	s.Sweeper = sweep.New(s.log, s.Metadata, s.Catalog, s.Owners, s.Topics)
@@ -68,8 +71,9 @@ func (s *Server) assemble() (err error) {
 func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 	o := s.Options
 	return catalog.Options{
-		ClusterName: o.ClusterName, DefaultNumberOfNamespaceBundles: o.DefaultNumberOfNamespaceBundles, MaxMessageSize: o.MaxMessageSize,
-		Deduplication: o.Topic.Dedup.Enabled, Rules: o.Rules, Policies: o.Policies, Schemas: o.Schemas,
+		ClusterName: o.ClusterName, DefaultNumberOfNamespaceBundles: o.DefaultNumberOfNamespaceBundles,
+		MaxMessageSize: o.MaxMessageSize,
+		Deduplication:  o.Topic.Dedup.Enabled, Rules: o.Rules, Policies: o.Policies, Schemas: o.Schemas,
 		Authorization: o.Authorization, Logger: s.log, SchemaObserver: observer,
 		Retention: serving.RetentionOf(o.Ledger),
 
@@ -81,7 +85,9 @@ func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 		},
 		OwnCluster: func() catalog.Cluster {
 			m := s.Self()
-			return catalog.Cluster{"serviceUrl": m.WebURL, "serviceUrlTls": m.WebURLTLS, "brokerServiceUrl": m.ServiceURL, "brokerServiceUrlTls": m.TLSURL}
+			return catalog.Cluster{
+				"serviceUrl": m.WebURL, "serviceUrlTls": m.WebURLTLS, "brokerServiceUrl": m.ServiceURL, "brokerServiceUrlTls": m.TLSURL,
+			}
 		},
 	}
 }

@@ -1,5 +1,5 @@
-// Package broker opens and closes the core of brokerd, which knows no wire protocol, and applies the settings that are stored for the
-// cluster. Front ends use the core and never each other; cmd/brokerd joins them.
+// Package broker opens and closes the core of brokerd, which knows no wire protocol, and applies the settings that are stored for
+// the cluster. Front ends use the core and never each other; cmd/brokerd joins them.
 //
 // Each part imports only those above it:
 //
@@ -20,6 +20,6 @@
 //	ingress     I/O loops, ports, throttles and memory, for all TCP protocols
 //	stats       metrics and broker-stats
 //
-// A new protocol is a Frontend. It opens its ports with ingress.Server.Listen, finds topics with ownership.Lookups, gets producers and
-// consumers from serving.Registry, and publishes with ingress.Conn.Publish.
+// A new protocol is a Frontend. It opens its ports with ingress.Server.Listen, finds topics with ownership.Lookups, gets
+// producers and consumers from serving.Registry, and publishes with ingress.Conn.Publish.
 package broker

@@ -81,7 +81,8 @@ func (dc *DynamicConfig) changed(items []metadata.Item, synced bool) {
 		}
 		dc.mu.stored[name] = info.Value
 	}
-	if dc.mu.synced = dc.mu.synced || synced; dc.mu.synced {
+	dc.mu.synced = dc.mu.synced || synced
+	if dc.mu.synced {
 		dc.apply()
 	}
 }

@@ -81,7 +81,8 @@ type Options struct {
 	ConnectionLivenessCheckTimeout         time.Duration // connectionLivenessCheckTimeoutMillis
 	Rules                                  catalog.TopicRules
 	Compaction                             serving.CompactionOptions
-	Policies                               policy.Policies // the lowest level of those policies that no other option stands for; dynamic
+	// the lowest level of those policies that no other option stands for; dynamic
+	Policies policy.Policies
 
 	Authenticator *auth.Authenticator // nil: authentication is off
 	Authorization authz.Rules

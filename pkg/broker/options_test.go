@@ -50,7 +50,8 @@ func TestTLS(t *testing.T) {
 	t.Cleanup(func() { _ = c.Close() })
 	p := &brokertest.Peer{T: t, Conn: c}
 	p.Handshake()
-	if r := p.Lookup(brokertest.Name(1)); r.GetBrokerServiceUrlTls() != s.Self().TLSURL || r.GetBrokerServiceUrl() != s.Self().ServiceURL {
+	r := p.Lookup(brokertest.Name(1))
+	if r.GetBrokerServiceUrlTls() != s.Self().TLSURL || r.GetBrokerServiceUrl() != s.Self().ServiceURL {
 		t.Errorf("%v", r)
 	}
 	p.PublishOne(brokertest.Name(1))
@@ -60,7 +61,8 @@ func TestNoAutoCreation(t *testing.T) {
 	s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Rules.DisableAutoTopicCreation = true })
 	p := brokertest.Connect(t, s)
 	p.Lookup(brokertest.Name(1))
-	if got := p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, *p.Id(), "")).GetError(); got != pulsarpb.ServerError_TopicNotFound {
+	got := p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, *p.Id(), "")).GetError()
+	if got != pulsarpb.ServerError_TopicNotFound {
 		t.Errorf("%v", got)
 	}
 }
@@ -68,11 +70,13 @@ func TestNoAutoCreation(t *testing.T) {
 func TestOpenFails(t *testing.T) {
 	s, _ := brokertest.Start(t)
 	taken := strings.TrimPrefix(s.Self().ServiceURL, "pulsar://")
-	_, err := broker.Open(t.Context(), broker.Options{Bookies: s.Options.Bookies, Store: s.Options.Store, Loops: 1}, pulsar.New(pulsar.Options{ListenAddress: taken}))
+	_, err := broker.Open(t.Context(), broker.Options{Bookies: s.Options.Bookies, Store: s.Options.Store, Loops: 1},
+		pulsar.New(pulsar.Options{ListenAddress: taken}))
 	if err == nil || !strings.Contains(err.Error(), "brokerServicePort") || !strings.Contains(err.Error(), taken) {
 		t.Errorf("port taken: %v", err)
 	}
-	_, err = broker.Open(t.Context(), broker.Options{Bookies: s.Options.Bookies, Store: s.Options.Store}, pulsar.New(pulsar.Options{ListenAddressTLS: "x"}))
+	_, err = broker.Open(t.Context(), broker.Options{Bookies: s.Options.Bookies, Store: s.Options.Store},
+		pulsar.New(pulsar.Options{ListenAddressTLS: "x"}))
 	if err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("TLS without a certificate: %v", err)
 	}

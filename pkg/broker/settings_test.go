@@ -31,7 +31,8 @@ func (f fewSettings) With(stored map[string]string) (o broker.Options, values ma
 	}
 	numbers := map[string]int64{}
 	for name, value := range values {
-		if numbers[name], err = strconv.ParseInt(value, 10, 64); err != nil {
+		numbers[name], err = strconv.ParseInt(value, 10, 64)
+		if err != nil {
 			return o, nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -75,7 +76,9 @@ func TestStoredSettings(t *testing.T) {
 	if err := two.Services().DynamicConfig.RemoveSetting(ctx, "rate"); err != nil {
 		t.Fatal(err)
 	}
-	brokertest.Eventually(t, "the brokers to have their own rates", func() bool { return rateOfTopics(one) == 7 && rateOfTopics(two) == 0 })
+	brokertest.Eventually(t, "the brokers to have their own rates", func() bool {
+		return rateOfTopics(one) == 7 && rateOfTopics(two) == 0
+	})
 	if err := two.Services().DynamicConfig.RemoveSetting(ctx, "rate"); err != nil {
 		t.Errorf("nothing is stored: %v", err)
 	}

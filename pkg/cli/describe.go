@@ -17,7 +17,9 @@ type description struct {
 type flagDescription struct{ Name, Shorthand, Value, Usage, Default string }
 
 func describeCommand(s *session.Session) *cobra.Command {
-	return &cobra.Command{Use: "__describe", Hidden: true, RunE: func(cmd *cobra.Command, _ []string) error { return s.Out.JSON(describe(cmd.Root())) }}
+	return &cobra.Command{
+		Use: "__describe", Hidden: true, RunE: func(cmd *cobra.Command, _ []string) error { return s.Out.JSON(describe(cmd.Root())) },
+	}
 }
 
 func describe(cmd *cobra.Command) description {
@@ -32,7 +34,8 @@ func describe(cmd *cobra.Command) description {
 			d.Flags = append(d.Flags, fd)
 		}
 	})
-	if d.Usage = cmd.UseLine(); !cmd.HasParent() {
+	d.Usage = cmd.UseLine()
+	if !cmd.HasParent() {
 		d.Long += "\n\n" + environmentAndCodes
 	}
 	for _, sub := range cmd.Commands() {

@@ -32,7 +32,8 @@ func newRoot(s *session.Session) *cobra.Command {
 		"unless --url or a context names another."
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		if help(cmd, args); cmd == root {
+		help(cmd, args)
+		if cmd == root {
 			fmt.Fprintf(s.Out, "\n%s\n", environmentAndCodes)
 		}
 	})
@@ -51,8 +52,9 @@ func newRoot(s *session.Session) *cobra.Command {
 		{"Messages:", []*cobra.Command{messages.Produce(s), messages.Consume(s), messages.Tail(s)}},
 		{"Managing:", []*cobra.Command{manage.Topics(s), manage.Subscriptions(s), groups.Command(s), manage.Schemas(s),
 			policies.Command(s), configs.Command(s), manage.Namespaces(s), manage.Tenants(s), manage.Permissions(s)}},
-		{"Clusters:", []*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), regions.Clusters(s), regions.Replication(s),
-			migrate.Command(s), manage.Contexts(s)}},
+		{"Clusters:",
+			[]*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), regions.Clusters(s), regions.Replication(s),
+				migrate.Command(s), manage.Contexts(s)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 		for _, cmd := range group.commands {

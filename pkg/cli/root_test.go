@@ -14,14 +14,17 @@ import (
 func run(t *testing.T, dir string, env map[string]string, input, command string) (code int, printed string) {
 	var out strings.Builder
 	stream := terminal.New(&out, false)
-	code = Run(t.Context(), session.Process{In: strings.NewReader(input), Out: stream, Err: stream, Contexts: contexts.Store{Dir: dir},
-		Getenv: func(name string) string { return env[name] }}, strings.Fields(command))
+	code = Run(t.Context(),
+		session.Process{In: strings.NewReader(input), Out: stream, Err: stream, Contexts: contexts.Store{Dir: dir},
+			Getenv: func(name string) string { return env[name] }}, strings.Fields(command))
 	return code, out.String()
 }
 
 func TestWhichClusterCounts(t *testing.T) {
 	dir := t.TempDir()
-	for _, command := range []string{"a --url http://a --service-url pulsar://a --token-file - --use", "b --url http://b --user me --password-file -"} {
+	for _, command := range []string{
+		"a --url http://a --service-url pulsar://a --token-file - --use", "b --url http://b --user me --password-file -",
+	} {
 		if code, out := run(t, dir, nil, "s3cret\r\n", "contexts add "+command); code != 0 {
 			t.Fatal(out)
 		}
@@ -75,7 +78,8 @@ func TestMistakesSayWhatToDo(t *testing.T) {
 		"contexts list --nope":          "unknown flag",
 	} {
 		// No broker is asked; if one were, the missing token would end that before a connection is made.
-		if code, out := run(t, t.TempDir(), map[string]string{"GEMINGA_TOKEN": "no token"}, "", command); code != 2 || !strings.Contains(out, words) {
+		code, out := run(t, t.TempDir(), map[string]string{"GEMINGA_TOKEN": "no token"}, "", command)
+		if code != 2 || !strings.Contains(out, words) {
 			t.Errorf("%s ends with %d: %s", command, code, out)
 		}
 	}

@@ -1,5 +1,6 @@
-// Package model has no code but its test, which runs a broker with both protocols under random operations in virtual time, beside a
-// model of what every reader is owed. It is the place where features meet, so every new one gets its operations and its rule here.
+// Package model has no code but its test, which runs a broker with both protocols under random operations in virtual time, beside
+// a model of what every reader is owed. It is the place where features meet, so every new one gets its operations and its rule
+// here.
 //
 // The test checks three promises:
 //
@@ -15,6 +16,6 @@
 //	kafka_test.go    Kafka's producers and consumers
 //	pulsar_test.go   Pulsar's
 //
-// A failure prints its seed and its steps; -properties.first runs that seed. The order of goroutines is not seeded, so a failure that
-// depends on it may need several runs. testdata/mutations has faults that the test must find: make campaign WHAT=mutations.
+// A failure prints its seed and its steps; -properties.first runs that seed. The order of goroutines is not seeded, so a failure
+// that depends on it may need several runs. testdata/mutations has faults that the test must find: make campaign WHAT=mutations.
 package model

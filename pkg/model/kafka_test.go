@@ -138,8 +138,8 @@ func (w *world) deleteRecords(p *partition, before *record) {
 	call(w, c, req, func(r *kmsg.DeleteRecordsResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 }
 
-// readByKafka is one run of an application. It reads all partitions to their ends, and finishes with some of the records. A group commits
-// only where it has ever finished with any, as librdkafka does.
+// readByKafka is one run of an application. It reads all partitions to their ends, and finishes with some of the records. A group
+// commits only where it has ever finished with any, as librdkafka does.
 func (w *world) readByKafka(t *topic, r *reader) {
 	c := w.dialKafka()
 	defer hangUp(c.Conn)
@@ -262,12 +262,14 @@ func (w *world) appendRecords(got []delivered, answer *kmsg.FetchResponseTopicPa
 		}
 	}
 	if next <= from {
-		w.t.Fatalf("a fetch from offset %d does not get further, though the partition is stable up to %d", from, answer.LastStableOffset)
+		w.t.Fatalf("a fetch from offset %d does not get further, though the partition is stable up to %d", from,
+			answer.LastStableOffset)
 	}
 	return got, next
 }
 
-// appendWhole leaves out the last chunk of a message whose first one is gone. It comes with a header that says so, and counts as missing.
+// appendWhole leaves out the last chunk of a message whose first one is gone. It comes with a header that says so, and counts as
+// missing.
 func appendWhole(got []delivered, r kafkatest.Record) []delivered {
 	if len(r.Headers) > 0 && r.Headers[0].Key == kafkabatch.UnconvertedHeader {
 		return got

@@ -38,7 +38,9 @@ func (p pulsarProducer) send(meta *pulsarpb.MessageMetadata, body []byte) {
 	}
 	section, err := entryformat.AppendSection(nil, meta, body)
 	p.world.must(err)
-	frame, err := protocol.AppendPayloadFrame(nil, &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_SEND.Enum(), Send: send}, section)
+	frame, err := protocol.AppendPayloadFrame(nil, &pulsarpb.BaseCommand{
+		Type: pulsarpb.BaseCommand_SEND.Enum(), Send: send,
+	}, section)
 	p.world.must(err)
 	p.Write(frame)
 	p.Expect(pulsarpb.BaseCommand_SEND_RECEIPT)
@@ -124,9 +126,10 @@ func (w *world) beginByPulsar(t *topic, in *transaction) {
 	w.wantNoError(begun.Error, begun)
 	id := txn.ID{Most: begun.GetTxnidMostBits(), Least: begun.GetTxnidLeastBits()}
 	for _, p := range t.partitions {
-		c.Send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN.Enum(), AddPartitionToTxn: &pulsarpb.CommandAddPartitionToTxn{
-			RequestId: c.Id(), TxnidMostBits: &id.Most, TxnidLeastBits: &id.Least, Partitions: []string{p.name.String()},
-		}})
+		c.Send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN.Enum(),
+			AddPartitionToTxn: &pulsarpb.CommandAddPartitionToTxn{
+				RequestId: c.Id(), TxnidMostBits: &id.Most, TxnidLeastBits: &id.Least, Partitions: []string{p.name.String()},
+			}})
 		added := c.Expect(pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN_RESPONSE).AddPartitionToTxnResponse
 		w.wantNoError(added.Error, added)
 		w.produceByPulsar(p, &id, in)

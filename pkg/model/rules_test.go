@@ -109,7 +109,8 @@ func (t *topic) addReader(kind readerKind) *reader {
 	return r
 }
 
-// keeps returns for how long a topic keeps what nobody holds, and whether that is Kafka's own retention, which waits for no group.
+// keeps returns for how long a topic keeps what nobody holds, and whether that is Kafka's own retention, which waits for no
+// group.
 func (w *world) keeps(t *topic) (_ time.Duration, kafkas bool) {
 	operators := w.namespaceRetention
 	if operators == 0 && w.brokerKeepsForEver {
@@ -263,7 +264,8 @@ func (at *place) beginHolding(p *partition, seen []*record) {
 	}
 }
 
-// remove is what an administrator's deletion does to the records before a number. DeleteRecords leaves subscriptions their backlog.
+// remove is what an administrator's deletion does to the records before a number. DeleteRecords leaves subscriptions their
+// backlog.
 func (p *partition) remove(before int, fromSubscriptions bool) {
 	for _, record := range p.records[:before] {
 		record.retained, record.hidden = false, true

@@ -80,7 +80,9 @@ func (w *world) createTopic() {
 	w.must(err)
 	t := &topic{name: name, byKafka: w.kafka != nil && w.oneIn(2)}
 	for i := range 1 + w.random.IntN(2) {
-		t.partitions = append(t.partitions, &partition{topic: t, index: int32(i), name: name.WithPartition(i), byOffset: map[int64]*record{}})
+		t.partitions = append(t.partitions, &partition{
+			topic: t, index: int32(i), name: name.WithPartition(i), byOffset: map[int64]*record{},
+		})
 	}
 	w.topics = append(w.topics, t)
 	if t.byKafka {
@@ -182,7 +184,9 @@ func (w *world) changePolicy(t *topic) {
 	case 0:
 		w.namespaceRetention = pick(w, 0, day, forEver, forEver)
 		w.note("set the retention of the namespace to %v", w.namespaceRetention)
-		w.must(policies.EditNamespacePolicies(w.ctx(), namespace, func(p *policy.Policies) { p.Retention = retentionPolicy(w.namespaceRetention) }))
+		w.must(policies.EditNamespacePolicies(w.ctx(), namespace, func(p *policy.Policies) {
+			p.Retention = retentionPolicy(w.namespaceRetention)
+		}))
 	case 1:
 		if t.byKafka {
 			return
@@ -193,7 +197,9 @@ func (w *world) changePolicy(t *topic) {
 	case 2:
 		t.ttl = pick(w, 0, 3*time.Hour, 20*time.Hour)
 		w.note("set the TTL of %s to %v", t.name.Local, t.ttl)
-		w.must(policies.EditTopicPolicies(w.ctx(), t.name, func(p *policy.Policies) { p.MessageTTL, p.BacklogQuotas = new(int32(t.ttl.Seconds())), nil }))
+		w.must(policies.EditTopicPolicies(w.ctx(), t.name, func(p *policy.Policies) {
+			p.MessageTTL, p.BacklogQuotas = new(int32(t.ttl.Seconds())), nil
+		}))
 	default:
 		t.ttl = 3 * time.Hour
 		w.note("let a quota evict the backlogs of %s after %v", t.name.Local, t.ttl)

@@ -66,7 +66,9 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
-	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now(), bookies: bookietest.New(bookietest.Options{Groups: 1})}
+	w := &world{
+		t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now(), bookies: bookietest.New(bookietest.Options{Groups: 1}),
+	}
 	t.Cleanup(w.bookies.Close)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -96,7 +98,8 @@ func (w *world) must(err error) {
 
 func (w *world) ctx() context.Context { return w.t.Context() }
 
-// start opens a broker whose ledgers are short, so that there is always something to trim. It checks seldom, so that days pass quickly.
+// start opens a broker whose ledgers are short, so that there is always something to trim. It checks seldom, so that days pass
+// quickly.
 func (w *world) start(listener bool) {
 	const check = 20 * time.Minute
 	w.note("start a broker; with Kafka's listener: %t", listener)
@@ -136,7 +139,8 @@ func (w *world) restart(crash, listener bool) {
 	}
 	ctx, cancel := context.WithTimeout(w.ctx(), time.Minute)
 	defer cancel()
-	if err := w.broker.Close(ctx); !crash {
+	err := w.broker.Close(ctx)
+	if !crash {
 		w.must(err)
 	}
 	w.start(listener)

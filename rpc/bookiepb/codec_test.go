@@ -221,7 +221,11 @@ func echoStream(t testing.TB) grpc.BidiStreamingClient[AppendRequest, AppendResp
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	t.Cleanup(func() { cancel(); conn.Close(); s.Stop() })
+	t.Cleanup(func() {
+		cancel()
+		conn.Close()
+		s.Stop()
+	})
 	stream, err := NewBookieClient(conn).Append(ctx)
 	if err != nil {
 		t.Fatal(err)

@@ -282,7 +282,9 @@ func TestLaneLarge(t *testing.T) {
 	caller, other := lanePair(t)
 	data := make([]byte, 3*maxPreallocation+17)
 	rand.New(rand.NewSource(2)).Read(data)
-	want := &RaftRequest{Id: 1, Body: &RaftRequest_AppendEntries{AppendEntries: &AppendEntries{Entries: []*RaftLog{{Index: 1, Data: data}}}}}
+	want := &RaftRequest{
+		Id: 1, Body: &RaftRequest_AppendEntries{AppendEntries: &AppendEntries{Entries: []*RaftLog{{Index: 1, Data: data}}}},
+	}
 	flushed := make(chan error, 1)
 	go func() { flushed <- errors.Join(caller.PutRequest(want), caller.Flush()) }()
 	if got, err := other.ReadRequest(); err != nil || !proto.Equal(got, want) {

@@ -19,7 +19,8 @@ type AppendServer interface {
 	Send(*AppendResponse) error
 }
 
-// AppendPipe is both ends of an append stream within one process. A payload is copied once, into the memory that Raft's log keeps.
+// AppendPipe is both ends of an append stream within one process. A payload is copied once, into the memory that Raft's log
+// keeps.
 type AppendPipe struct {
 	ctx       context.Context
 	cancel    context.CancelCauseFunc

@@ -27,7 +27,8 @@ func TestPipeCarriesCopiesInOrder(t *testing.T) {
 	for i := range bodies {
 		want = append(want, buildBody(&body, rng, owner))
 		body.Traces = append(body.Traces, byte(i))
-		if err := errors.Join(pipe.SendMsg(&body), pipe.RecvMsg(&answer)); err != nil || len(answer.Results) != 1 || answer.Results[0].Last != int64(i) {
+		if err := errors.Join(pipe.SendMsg(&body), pipe.RecvMsg(&answer)); err != nil || len(answer.Results) != 1 ||
+			answer.Results[0].Last != int64(i) {
 			t.Fatalf("answer %d is %v: %v", i, answer, err)
 		}
 	}

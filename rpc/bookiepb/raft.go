@@ -38,7 +38,8 @@ func appendRaftRequest(b []byte, refs []bodyRef, m *RaftRequest) ([]byte, []body
 	for _, e := range a.Entries {
 		b = protowire.AppendTag(b, 6, protowire.BytesType)
 		b = protowire.AppendVarint(b, uint64(e.wireSize()))
-		if b = e.appendTo(b); len(e.Data) >= RefThreshold {
+		b = e.appendTo(b)
+		if len(e.Data) >= RefThreshold {
 			refs = append(refs, bodyRef{after: len(b), data: e.Data})
 		}
 	}

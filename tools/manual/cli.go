@@ -31,7 +31,8 @@ func cliFiles(binary, date string) (map[string]string, error) {
 		files["man/man1/"+c.pageName()+".1"] = c.page(date)
 	}
 	for shell, path := range completionPaths {
-		if files[fmt.Sprintf(path, p.name)], err = p.run("completion", shell); err != nil {
+		files[fmt.Sprintf(path, p.name)], err = p.run("completion", shell)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -30,7 +30,8 @@ func (c command) flagsWithValue() string {
 func (p *program) bash() string {
 	var cases strings.Builder
 	for _, c := range p.commands {
-		fmt.Fprintf(&cases, "\t'%s') words='%s' valued='%s' ;;\n", c.path, join(slices.Concat(c.subcommands, c.flags), name), c.flagsWithValue())
+		fmt.Fprintf(&cases, "\t'%s') words='%s' valued='%s' ;;\n", c.path,
+			join(slices.Concat(c.subcommands, c.flags), name), c.flagsWithValue())
 	}
 	return fmt.Sprintf(`_%[1]s() {
 	local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} cmd= word words= valued=
@@ -61,7 +62,8 @@ func (p *program) zsh() string {
 	described := func(it item) string { return quote(it.name + ":" + it.doc) }
 	var cases strings.Builder
 	for _, c := range p.commands {
-		fmt.Fprintf(&cases, "'%s') choices=(%s) valued=(%s) ;;\n", c.path, join(slices.Concat(c.subcommands, c.flags), described), c.flagsWithValue())
+		fmt.Fprintf(&cases, "'%s') choices=(%s) valued=(%s) ;;\n", c.path,
+			join(slices.Concat(c.subcommands, c.flags), described), c.flagsWithValue())
 	}
 	return fmt.Sprintf(`#compdef %s
 local cmd word prev=$words[CURRENT-1]

@@ -63,7 +63,9 @@ func (p *program) readCommand(words []string, doc string) error {
 	c := command{path: strings.Join(words, " "), doc: doc}
 	if len(words) == 0 {
 		c.doc, _, _ = strings.Cut(strings.TrimPrefix(help, p.name+": "), "\n")
-		c.flags = []item{{name: "--help", doc: "list the commands, or after a command its flags"}, {name: "--version", doc: "print the version"}}
+		c.flags = []item{
+			{name: "--help", doc: "list the commands, or after a command its flags"}, {name: "--version", doc: "print the version"},
+		}
 	}
 	for _, m := range flagLines.FindAllStringSubmatch(help, -1) {
 		c.flags = append(c.flags, item{name: "--" + m[1], value: m[2], doc: strings.Join(strings.Fields(m[3]), " ")})

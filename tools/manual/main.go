@@ -30,7 +30,9 @@ func daemonFiles(binary, date string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	files := map[string]string{"man/man1/" + p.name + ".1": p.commandsPage(date), "man/man5/" + p.name + ".conf.5": p.settingsPage(date)}
+	files := map[string]string{
+		"man/man1/" + p.name + ".1": p.commandsPage(date), "man/man5/" + p.name + ".conf.5": p.settingsPage(date),
+	}
 	for shell, text := range map[string]string{"bash": p.bash(), "zsh": p.zsh(), "fish": p.fish()} {
 		files[fmt.Sprintf(completionPaths[shell], p.name)] = text
 	}

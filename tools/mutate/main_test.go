@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// The tool runs only in a campaign. This test notices at once when a change of the code takes away the lines that a fault replaces.
+// The tool runs only in a campaign. This test notices at once when a change of the code takes away the lines that a fault
+// replaces.
 func TestMutationsApply(t *testing.T) {
 	for _, dir := range []string{"../../pkg/messaging/subscription", "../../pkg/messaging/topic", "../../pkg/model"} {
 		text, err := os.ReadFile(filepath.Join(dir, "testdata", "mutations"))

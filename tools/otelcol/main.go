@@ -37,7 +37,9 @@ func factories() (otelcol.Factories, error) {
 	f := otelcol.Factories{Telemetry: otelconftelemetry.NewFactory()}
 	var errs [3]error
 	f.Receivers, errs[0] = otelcol.MakeFactoryMap(otlpreceiver.NewFactory())
-	f.Processors, errs[1] = otelcol.MakeFactoryMap[processor.Factory](batchprocessor.NewFactory(), memorylimiterprocessor.NewFactory())
-	f.Exporters, errs[2] = otelcol.MakeFactoryMap(debugexporter.NewFactory(), otlpexporter.NewFactory(), otlphttpexporter.NewFactory())
+	f.Processors, errs[1] = otelcol.MakeFactoryMap[processor.Factory](batchprocessor.NewFactory(),
+		memorylimiterprocessor.NewFactory())
+	f.Exporters, errs[2] = otelcol.MakeFactoryMap(debugexporter.NewFactory(), otlpexporter.NewFactory(),
+		otlphttpexporter.NewFactory())
 	return f, errors.Join(errs[:]...)
 }

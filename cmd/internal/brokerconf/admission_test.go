@@ -27,17 +27,25 @@ func TestAdmissionSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	for set, change := range map[string]func(*ingress.Admission){
-		"maxDirectMemoryMB=100":                                 func(a *ingress.Admission) { a.MaxDirectMemory = 100 << 20 },
-		"maxDirectMemoryMB=0":                                   func(a *ingress.Admission) { a.MaxDirectMemory = -1 },
-		"maxMessagePublishBufferSizeInMB=7":                     func(a *ingress.Admission) { a.MaxPublishBuffer = 7 << 20 },
-		"maxMessagePublishBufferSizeInMB=0":                     func(a *ingress.Admission) { a.MaxPublishBuffer = -1 },
-		"maxMessagePublishBufferSizeInMB=-1":                    func(a *ingress.Admission) { a.MaxPublishBuffer = -1 },
-		"inProgressRequestFrameMemoryLimitEnabled=true":         func(a *ingress.Admission) { a.FrameMemory = ingress.FrameMemoryEnabled },
-		"inProgressRequestFrameMemoryLimitEnabled=enabled":      func(a *ingress.Admission) { a.FrameMemory = ingress.FrameMemoryEnabled },
-		"inProgressRequestFrameMemoryLimitEnabled=false":        func(*ingress.Admission) {},
-		"inProgressRequestFrameMemoryLimitEnabled=AUTO":         func(*ingress.Admission) {},
-		"inProgressRequestFrameMemoryLimitEnabled=TRACKING":     func(a *ingress.Admission) { a.FrameMemory = ingress.FrameMemoryTracking },
-		"inProgressRequestFrameMemoryLimitEnabled=DISABLED":     func(a *ingress.Admission) { a.FrameMemory = ingress.FrameMemoryDisabled },
+		"maxDirectMemoryMB=100":              func(a *ingress.Admission) { a.MaxDirectMemory = 100 << 20 },
+		"maxDirectMemoryMB=0":                func(a *ingress.Admission) { a.MaxDirectMemory = -1 },
+		"maxMessagePublishBufferSizeInMB=7":  func(a *ingress.Admission) { a.MaxPublishBuffer = 7 << 20 },
+		"maxMessagePublishBufferSizeInMB=0":  func(a *ingress.Admission) { a.MaxPublishBuffer = -1 },
+		"maxMessagePublishBufferSizeInMB=-1": func(a *ingress.Admission) { a.MaxPublishBuffer = -1 },
+		"inProgressRequestFrameMemoryLimitEnabled=true": func(a *ingress.Admission) {
+			a.FrameMemory = ingress.FrameMemoryEnabled
+		},
+		"inProgressRequestFrameMemoryLimitEnabled=enabled": func(a *ingress.Admission) {
+			a.FrameMemory = ingress.FrameMemoryEnabled
+		},
+		"inProgressRequestFrameMemoryLimitEnabled=false": func(*ingress.Admission) {},
+		"inProgressRequestFrameMemoryLimitEnabled=AUTO":  func(*ingress.Admission) {},
+		"inProgressRequestFrameMemoryLimitEnabled=TRACKING": func(a *ingress.Admission) {
+			a.FrameMemory = ingress.FrameMemoryTracking
+		},
+		"inProgressRequestFrameMemoryLimitEnabled=DISABLED": func(a *ingress.Admission) {
+			a.FrameMemory = ingress.FrameMemoryDisabled
+		},
 		"brokerPublisherThrottlingMaxMessageRate=500":           func(a *ingress.Admission) { a.BrokerRate.Messages = 500 },
 		"brokerPublisherThrottlingMaxByteRate=501":              func(a *ingress.Admission) { a.BrokerRate.Bytes = 501 },
 		"maxPublishRatePerTopicInMessages=502":                  func(a *ingress.Admission) { a.TopicRate.Messages = 502 },

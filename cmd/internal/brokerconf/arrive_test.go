@@ -15,7 +15,8 @@ func TestSettingsArrive(t *testing.T) {
 	ofCommands := []string{
 		"advertisedAddress", "bookieClusterId", "bookiePort", "brokerShutdownTimeoutMs", "gossipJoin", "gossipPort", "gossipSecretKey",
 		"webServiceTrustedOrigins", "consoleEnabled",
-		"journalDirectIO", "journalDirectory", "journalMaxSizeMB", "journalSyncData", "journalWriteTimeoutSeconds", "logFormat", "logLevel", "metadataStoreUrl",
+		"journalDirectIO", "journalDirectory", "journalMaxSizeMB", "journalSyncData", "journalWriteTimeoutSeconds", "logFormat",
+		"logLevel", "metadataStoreUrl",
 		"pprofEnabled", "standaloneBookies", "webServicePort", "adaptiveProcessorsEnabled",
 		"kafkaListeners", "kafkaAdvertisedListeners", "kafkaProtocolMap", "kafkaTenant", "kafkaNamespace",
 		"kafkaDefaultReplicationFactor",
@@ -24,10 +25,12 @@ func TestSettingsArrive(t *testing.T) {
 		"allowAutoTopicCreationType": "partitioned", "brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up",
 		"brokerEntryMetadataInterceptors": "AppendIndexMetadataInterceptor", "subscriptionKeySharedUseConsistentHashing": "false",
 		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "inProgressRequestFrameMemoryLimitEnabled": "TRACKING",
-		"maxMessagePublishBufferSizeInMB": "7", "maxOutboundBufferSizeInMB": "7", "brokerDeleteInactiveTopicsMaxInactiveDurationSeconds": "7",
-		"backlogQuotaDefaultRetentionPolicy": "producer_exception", "clusterSecurityPhase": "send",
-		"logFormat": "json", "subscriptionTypesEnabled": "Shared", "advertisedAddress": "127.0.0.9", "schemaCompatibilityStrategy": "BACKWARD",
-		"webServiceTrustedOrigins": "https://app.example.com", "replicationStartAt": "earliest",
+		"maxMessagePublishBufferSizeInMB": "7", "maxOutboundBufferSizeInMB": "7",
+		"brokerDeleteInactiveTopicsMaxInactiveDurationSeconds": "7",
+		"backlogQuotaDefaultRetentionPolicy":                   "producer_exception", "clusterSecurityPhase": "send",
+		"logFormat": "json", "subscriptionTypesEnabled": "Shared", "advertisedAddress": "127.0.0.9",
+		"schemaCompatibilityStrategy": "BACKWARD",
+		"webServiceTrustedOrigins":    "https://app.example.com", "replicationStartAt": "earliest",
 		"brokerServicePortTls": "7", "webServicePortTls": "7", "tokenSettingPrefix": "my_",
 		"webSocketServiceEnabled": "true",
 		"kafkaListeners":          "PLAINTEXT://:7", "kafkaAdvertisedListeners": "PLAINTEXT://b:7", "kafkaProtocolMap": "IN:SSL",
@@ -37,8 +40,9 @@ func TestSettingsArrive(t *testing.T) {
 	tlsFiles := "--set=tlsCertificateFilePath=c --set=tlsKeyFilePath=k --set=tlsTrustCertsFilePath=t"
 	needs := map[string]string{ // settings that mean something only beside others
 		"authorizationEnabled": "--set=authenticationEnabled=true", "brokerServicePortTls": tlsFiles, "webServicePortTls": tlsFiles,
-		"tlsEnabled": tlsFiles + " --set=webServicePortTls=1", "tlsRequireTrustedClientCertOnConnect": tlsFiles + " --set=webServicePortTls=1",
-		"tokenSettingPrefix": "--conf=testdata/token-prefix.conf",
+		"tlsEnabled":                           tlsFiles + " --set=webServicePortTls=1",
+		"tlsRequireTrustedClientCertOnConnect": tlsFiles + " --set=webServicePortTls=1",
+		"tokenSettingPrefix":                   "--conf=testdata/token-prefix.conf",
 	}
 	for name, def := range new(Config).register().Values() {
 		base := append(strings.Fields(needs[name]), listener)
@@ -63,7 +67,9 @@ func TestSettingsArrive(t *testing.T) {
 		}
 		was.Settings, is.Settings = nil, nil
 		// The settings of security reach the options when their files are read.
-		arrived := !reflect.DeepEqual([]any{was, before.TLS, before.Authentication, before.Authorization, before.Links, before.WebSocket}, []any{is, c.TLS, c.Authentication, c.Authorization, c.Links, c.WebSocket})
+		arrived := !reflect.DeepEqual([]any{
+			was, before.TLS, before.Authentication, before.Authorization, before.Links, before.WebSocket,
+		}, []any{is, c.TLS, c.Authentication, c.Authorization, c.Links, c.WebSocket})
 		if slices.Contains(ofCommands, name) {
 			was, is := *before, *c
 			was.loaded, is.loaded = nil, nil

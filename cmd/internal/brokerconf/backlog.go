@@ -23,28 +23,39 @@ type backlogSettings struct {
 
 func (c *backlogSettings) register(s *settings.Set, t *topic.Options) {
 	signed, positive := settings.Range{Min: math.MinInt32, Max: math.MaxInt32}, settings.Range{Min: 1, Max: math.MaxInt32}
-	s.Int(&c.ttl, "ttlDurationDefaultInSeconds", 0, signed, "age at which unacknowledged messages expire; 0: never").In("s").Dynamic()
-	s.Int(&c.ttlCheck, "messageExpiryCheckIntervalInMinutes", 5, signed, "longest time between two looks for such messages; 0: no looks").In("minutes").Dynamic()
-	s.Int(&c.expiration, "subscriptionExpirationTimeMinutes", 0, signed, "time without consumers after which a subscription is deleted with its backlog; 0: never").In("minutes").Dynamic()
-	s.Int(&c.expirationCheck, "subscriptionExpiryCheckIntervalInMinutes", 5, signed, "longest time between two looks for such subscriptions; 0: no looks").In("minutes").Dynamic()
-	s.Bool(&c.checkQuotas, "backlogQuotaCheckEnabled", true, "compare backlogs with their quotas regularly; false: only when a producer connects").Dynamic()
+	s.Int(&c.ttl, "ttlDurationDefaultInSeconds", 0, signed, "age at which unacknowledged messages expire; 0: never").In("s").
+		Dynamic()
+	s.Int(&c.ttlCheck, "messageExpiryCheckIntervalInMinutes", 5, signed,
+		"longest time between two looks for such messages; 0: no looks").In("minutes").Dynamic()
+	s.Int(&c.expiration, "subscriptionExpirationTimeMinutes", 0, signed,
+		"time without consumers after which a subscription is deleted with its backlog; 0: never").In("minutes").Dynamic()
+	s.Int(&c.expirationCheck, "subscriptionExpiryCheckIntervalInMinutes", 5, signed,
+		"longest time between two looks for such subscriptions; 0: no looks").In("minutes").Dynamic()
+	s.Bool(&c.checkQuotas, "backlogQuotaCheckEnabled", true,
+		"compare backlogs with their quotas regularly; false: only when a producer connects").Dynamic()
 	s.Int(&c.quotaCheck, "backlogQuotaCheckIntervalInSeconds", 60, positive, "time between two such checks").In("s").Dynamic()
-	s.Int(&c.quotaBytes, "backlogQuotaDefaultLimitBytes", -1, settings.Range{Min: math.MinInt64, Max: math.MaxInt64}, "largest backlog of a subscription; 0 or less: no limit").In("bytes").Dynamic()
+	s.Int(&c.quotaBytes, "backlogQuotaDefaultLimitBytes", -1, settings.Range{Min: math.MinInt64, Max: math.MaxInt64},
+		"largest backlog of a subscription; 0 or less: no limit").In("bytes").Dynamic()
 	s.Func("backlogQuotaDefaultLimitGB", "-1", "the same in GiB; counts instead when it is above 0", func(v string) (err error) {
-		if c.quotaGB, err = strconv.ParseFloat(v, 64); err != nil || !(c.quotaGB < 1<<32) {
+		c.quotaGB, err = strconv.ParseFloat(v, 64)
+		if err != nil || !(c.quotaGB < 1<<32) {
 			return fmt.Errorf("%q is no number of GiB", v)
 		}
 		return nil
 	}).In("GiB").Dynamic()
-	s.Int(&c.quotaSeconds, "backlogQuotaDefaultLimitSecond", -1, signed, "greatest age of a message in a backlog; 0 or less: no limit").In("s").Dynamic()
+	s.Int(&c.quotaSeconds, "backlogQuotaDefaultLimitSecond", -1, signed,
+		"greatest age of a message in a backlog; 0 or less: no limit").In("s").Dynamic()
 	const actions = policy.HoldProducers + ", " + policy.RefuseProducers + " or " + policy.EvictBacklog
-	s.Func("backlogQuotaDefaultRetentionPolicy", policy.HoldProducers, "what happens at these limits: "+actions, func(v string) error {
-		if c.quotaAction = v; v != policy.HoldProducers && v != policy.RefuseProducers && v != policy.EvictBacklog {
-			return fmt.Errorf("%q is not %s", v, actions)
-		}
-		return nil
-	}).Dynamic()
-	s.Int(&t.Subscriptions.BacklogScanMaxEntries, "subscriptionBacklogScanMaxEntries", 10_000, settings.Range{Min: 1, Max: math.MaxInt64}, "most entries that analyzeBacklog reads").In("entries").Dynamic()
+	s.Func("backlogQuotaDefaultRetentionPolicy", policy.HoldProducers, "what happens at these limits: "+actions,
+		func(v string) error {
+			c.quotaAction = v
+			if v != policy.HoldProducers && v != policy.RefuseProducers && v != policy.EvictBacklog {
+				return fmt.Errorf("%q is not %s", v, actions)
+			}
+			return nil
+		}).Dynamic()
+	s.Int(&t.Subscriptions.BacklogScanMaxEntries, "subscriptionBacklogScanMaxEntries", 10_000,
+		settings.Range{Min: 1, Max: math.MaxInt64}, "most entries that analyzeBacklog reads").In("entries").Dynamic()
 }
 
 func (c *backlogSettings) fill(p *policy.Policies, t *topic.Options) {
@@ -61,7 +72,9 @@ func (c *backlogSettings) fill(p *policy.Policies, t *topic.Options) {
 		}
 		return policy.Duration(int64(n), unit)
 	}
-	t.Backlog = topic.BacklogRules{TTLCheck: every(c.ttlCheck, time.Minute), SubscriptionCheck: every(c.expirationCheck, time.Minute), QuotaCheck: -1}
+	t.Backlog = topic.BacklogRules{
+		TTLCheck: every(c.ttlCheck, time.Minute), SubscriptionCheck: every(c.expirationCheck, time.Minute), QuotaCheck: -1,
+	}
 	if c.checkQuotas {
 		t.Backlog.QuotaCheck = every(c.quotaCheck, time.Second)
 	}

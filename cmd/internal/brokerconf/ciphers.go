@@ -23,7 +23,8 @@ type TLSAlgorithms struct {
 func (a *TLSAlgorithms) register(s *settings.Set, prefix, use string) {
 	a.prefix = prefix
 	s.List(&a.protocols, prefix+"Protocols", "", "TLS versions of "+use+"; empty: TLSv1.3,TLSv1.2")
-	s.List(&a.ciphers, prefix+"Ciphers", "", "TLS 1.2 cipher suites of "+use+", such as TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384; empty: Go's defaults")
+	s.List(&a.ciphers, prefix+"Ciphers", "",
+		"TLS 1.2 cipher suites of "+use+", such as TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384; empty: Go's defaults")
 }
 
 func (a *TLSAlgorithms) parse() error {
@@ -76,7 +77,8 @@ func (a *TLSAlgorithms) parseCiphers() error {
 		a.warnings = append(a.warnings, fmt.Sprintf("%sCiphers: %v are not supported and stay off", a.prefix, unknown))
 	}
 	if len(unlisted13) > 0 && !a.no13 {
-		a.warnings = append(a.warnings, fmt.Sprintf("%[1]sCiphers cannot restrict TLS 1.3, which may use %[2]v; %[1]sProtocols=TLSv1.2 rules them out", a.prefix, unlisted13))
+		a.warnings = append(a.warnings, fmt.Sprintf(
+			"%[1]sCiphers cannot restrict TLS 1.3, which may use %[2]v; %[1]sProtocols=TLSv1.2 rules them out", a.prefix, unlisted13))
 	}
 	a.no12 = a.no12 || len(a.suites) == 0
 	return nil

@@ -101,54 +101,85 @@ func (c *Config) register() *settings.Set {
 
 func (c *Config) registerNetwork(s *settings.Set) {
 	ports := settings.Range{Min: 0, Max: 65535}
-	s.String(&c.Cluster, "clusterName", "standalone", "name of the cluster in the admin API, in generated producer names, and for the clusters that it replicates with")
+	s.String(&c.Cluster, "clusterName", "standalone",
+		"name of the cluster in the admin API, in generated producer names, and for the clusters that it replicates with")
 	s.String(&c.Bind, "bindAddress", "0.0.0.0", "address on which all ports listen")
-	s.String(&c.advertised, "advertisedAddress", "", "host that lookups answer and others dial; empty: bindAddress; when that is 0.0.0.0, the name of this machine, or localhost in standalone")
+	s.String(&c.advertised, "advertisedAddress", "", "host that lookups answer and others dial; empty: bindAddress; when that is "+
+		"0.0.0.0, the name of this machine, or localhost in standalone")
 	c.registerListeners(s)
-	s.Func("brokerServicePort", "6650", "port of the Pulsar binary protocol; empty: closed, if brokerServicePortTls is set", optionalPort(&c.port, &c.TLS.emptyPlain, 6650)).KeepEmpty()
-	s.Func("webServicePort", "8080", "port of the admin API, health and metrics; empty: closed, if webServicePortTls is set", optionalPort(&c.webPort, &c.TLS.emptyPlainWeb, 8080)).KeepEmpty()
-	s.List(&c.trustedOrigins, "webServiceTrustedOrigins", "", "origins, such as https://app.example.com, whose pages may use the web ports from a browser")
-	s.String(&c.MetadataURL, "metadataStoreUrl", "", "bookied:host:port,host:port of some bookies; the others are found through them")
-	s.String(&c.BookieCluster, "bookieClusterId", "", "cluster id that the bookies must have; empty: that of the first one that answers")
+	s.Func("brokerServicePort", "6650", "port of the Pulsar binary protocol; empty: closed, if brokerServicePortTls is set",
+		optionalPort(&c.port, &c.TLS.emptyPlain, 6650)).KeepEmpty()
+	s.Func("webServicePort", "8080", "port of the admin API, health and metrics; empty: closed, if webServicePortTls is set",
+		optionalPort(&c.webPort, &c.TLS.emptyPlainWeb, 8080)).KeepEmpty()
+	s.List(&c.trustedOrigins, "webServiceTrustedOrigins", "",
+		"origins, such as https://app.example.com, whose pages may use the web ports from a browser")
+	s.String(&c.MetadataURL, "metadataStoreUrl", "",
+		"bookied:host:port,host:port of some bookies; the others are found through them")
+	s.String(&c.BookieCluster, "bookieClusterId",
+		"", "cluster id that the bookies must have; empty: that of the first one that answers")
 	s.Int(&c.Gossip, "gossipPort", 7946, ports, "port of the membership gossip, TCP and UDP")
 	s.List(&c.Join, "gossipJoin", "", "host:port of some members; asked again every 30 s for those that are lost")
 	s.String(&c.GossipKey, "gossipSecretKey", "", "16, 24 or 32 characters that encrypt the gossip; the same everywhere").Secret()
 	s.Bool(&c.Console, "consoleEnabled", true, "serve the console at / of the web ports")
 	s.Bool(&c.Pprof, "pprofEnabled", false, "serve /debug/pprof on the web port")
-	s.Int(&c.StandalonePort, "bookiePort", 3181, ports, "standalone: port of the first embedded bookie, on 127.0.0.1; the others follow")
-	s.Int(&c.StandaloneCount, "standaloneBookies", 1, settings.Range{Min: 1, Max: 5}, "standalone: embedded bookies; odd, decided at the first start").In("bookies")
-	s.Func("journalSyncData", "true", "standalone: answer after the journal is on disk; false loses acknowledged entries on power loss", settings.Inverted(&c.journalNoSync))
-	s.Func("journalDirectIO", "true", "standalone: write the journal past the page cache (O_DIRECT) where the file system can", settings.Inverted(&c.journalBuffered))
-	s.String(&c.journalDir, "journalDirectory", "", "standalone: directory of the journals, one below it for each bookie; empty: with the other data")
-	s.Int(&c.journalMB, "journalMaxSizeMB", 128, settings.Range{Min: 1, Max: 2048}, "standalone: size of a journal segment").In("MiB")
-	s.Duration(&c.journalTimeout, "journalWriteTimeoutSeconds", 4, time.Second, "standalone: seconds after which a hung write or sync is logged; publishing pauses until the disk answers")
+	s.Int(&c.StandalonePort, "bookiePort", 3181, ports,
+		"standalone: port of the first embedded bookie, on 127.0.0.1; the others follow")
+	s.Int(&c.StandaloneCount, "standaloneBookies", 1, settings.Range{Min: 1, Max: 5},
+		"standalone: embedded bookies; odd, decided at the first start").In("bookies")
+	s.Func("journalSyncData", "true",
+		"standalone: answer after the journal is on disk; false loses acknowledged entries on power loss",
+		settings.Inverted(&c.journalNoSync))
+	s.Func("journalDirectIO", "true", "standalone: write the journal past the page cache (O_DIRECT) where the file system can",
+		settings.Inverted(&c.journalBuffered))
+	s.String(&c.journalDir, "journalDirectory", "",
+		"standalone: directory of the journals, one below it for each bookie; empty: with the other data")
+	s.Int(&c.journalMB, "journalMaxSizeMB", 128, settings.Range{Min: 1, Max: 2048},
+		"standalone: size of a journal segment").In("MiB")
+	s.Duration(&c.journalTimeout, "journalWriteTimeoutSeconds", 4, time.Second,
+		"standalone: seconds after which a hung write or sync is logged; publishing pauses until the disk answers")
 }
 
 func (c *Config) registerBroker(s *settings.Set) {
 	o := &c.Options
-	s.Int(&o.Loops, "numIOThreads", 0, settings.Range{Min: 0, Max: 1024}, "I/O loops; 0: min(2n, max(8, n/2)) for n processors").In("loops")
+	s.Int(&o.Loops, "numIOThreads", 0, settings.Range{Min: 0, Max: 1024},
+		"I/O loops; 0: min(2n, max(8, n/2)) for n processors").In("loops")
 	s.DurationOrNone(&o.MaxPublishGroupWait, "publishMaxGroupWaitMSec", 4, time.Millisecond,
-		"milliseconds that a busy broker may leave the sends of producers unread that do not wait for their receipts, so that more share a sync; 0: never")
-	s.Int(&o.ExecutorThreads, "numOrderedExecutorThreads", 0, settings.Range{Min: 0, Max: 1024}, "executors of topics and subscriptions; 0: one per processor, at least 2").In("threads")
-	s.Int(&o.MaxMessageSize, "maxMessageSize", 5<<20, settings.Range{Min: 1024, Max: 5 << 20}, "largest payload of a message in bytes").In("bytes")
-	s.Int(&o.MaxPendingPublishRequestsPerConnection, "maxPendingPublishRequestsPerConnection", 1000, settings.Range{Min: 1, Max: unlimited},
+		"milliseconds that a busy broker may leave the sends of producers unread that do not wait for their receipts, so that more "+
+			"share a sync; 0: never")
+	s.Int(&o.ExecutorThreads, "numOrderedExecutorThreads", 0, settings.Range{Min: 0, Max: 1024},
+		"executors of topics and subscriptions; 0: one per processor, at least 2").In("threads")
+	s.Int(&o.MaxMessageSize, "maxMessageSize", 5<<20, settings.Range{Min: 1024, Max: 5 << 20},
+		"largest payload of a message in bytes").In("bytes")
+	s.Int(&o.MaxPendingPublishRequestsPerConnection, "maxPendingPublishRequestsPerConnection", 1000,
+		settings.Range{Min: 1, Max: unlimited},
 		"unanswered sends of a connection from which on it is not read; again at half of it").In("messages")
-	s.Int(&o.DefaultNumberOfNamespaceBundles, "defaultNumberOfNamespaceBundles", 32, settings.Range{Min: 1, Max: 4096}, "bundles of a namespace, the units of ownership; the same on all brokers").In("bundles")
-	s.Duration(&o.KeepAliveInterval, "keepAliveIntervalSeconds", 30, time.Second, "seconds of silence after which a client is pinged")
+	s.Int(&o.DefaultNumberOfNamespaceBundles, "defaultNumberOfNamespaceBundles", 32, settings.Range{Min: 1, Max: 4096},
+		"bundles of a namespace, the units of ownership; the same on all brokers").In("bundles")
+	s.Duration(&o.KeepAliveInterval, "keepAliveIntervalSeconds", 30, time.Second,
+		"seconds of silence after which a client is pinged")
 	s.Duration(&o.ConnectionLivenessCheckTimeout, "connectionLivenessCheckTimeoutMillis", 5000, time.Millisecond,
 		"how long an old connection may take to answer when another claims its exclusive subscription or producer name")
 	s.Duration(&c.Shutdown, "brokerShutdownTimeoutMs", 60000, time.Millisecond, "how long a clean shutdown may take")
 
 	t := &o.Topic
-	s.Bool(&t.Dedup.Enabled, "brokerDeduplicationEnabled", false, "drop what a producer sends a second time with the same sequence id")
-	s.Int(&t.Dedup.EntriesInterval, "brokerDeduplicationEntriesInterval", 1000, settings.Range{Min: 1, Max: unlimited}, "entries between two snapshots of the sequence ids").In("entries")
-	s.Int(&t.Dedup.MaxProducers, "brokerDeduplicationMaxNumberOfProducers", 10_000, settings.Range{Min: 1, Max: unlimited}, "producers in a snapshot").In("producers")
-	s.Duration(&t.Dedup.ProducerInactivityTimeout, "brokerDeduplicationProducerInactivityTimeoutMinutes", 360, time.Minute, "minutes after which a producer that is gone is forgotten")
-	s.Int(&t.Subscriptions.DispatcherMaxReadBatchSize, "dispatcherMaxReadBatchSize", 500, settings.Range{Min: 1, Max: 100_000}, "entries that one read asks for").In("entries").Dynamic()
-	s.Int(&t.Subscriptions.DispatcherMaxReadSizeBytes, "dispatcherMaxReadSizeBytes", 5<<20, settings.Range{Min: 1, Max: unlimited}, "bytes that one read asks for; a subscription that catches up reads up to 2 MiB ahead into the cache").In("bytes").Dynamic()
-	s.Int(&t.Subscriptions.DispatcherMaxRoundRobinBatchSize, "dispatcherMaxRoundRobinBatchSize", 20, settings.Range{Min: 1, Max: 100_000}, "entries to one shared consumer before the next one's turn").In("entries").Dynamic()
-	s.Limit(&t.Subscriptions.MaxUnackedMessagesPerConsumer, "maxUnackedMessagesPerConsumer", 50_000, "unacknowledged messages that block a shared consumer; 0: no limit").In("messages").Dynamic()
-	s.Limit(&t.Subscriptions.MaxUnackedMessagesPerSubscription, "maxUnackedMessagesPerSubscription", 200_000, "unacknowledged messages that block a shared subscription; 0: no limit").In("messages").Dynamic()
+	s.Bool(&t.Dedup.Enabled, "brokerDeduplicationEnabled", false,
+		"drop what a producer sends a second time with the same sequence id")
+	s.Int(&t.Dedup.EntriesInterval, "brokerDeduplicationEntriesInterval", 1000, settings.Range{Min: 1, Max: unlimited},
+		"entries between two snapshots of the sequence ids").In("entries")
+	s.Int(&t.Dedup.MaxProducers, "brokerDeduplicationMaxNumberOfProducers", 10_000, settings.Range{Min: 1, Max: unlimited},
+		"producers in a snapshot").In("producers")
+	s.Duration(&t.Dedup.ProducerInactivityTimeout, "brokerDeduplicationProducerInactivityTimeoutMinutes", 360, time.Minute,
+		"minutes after which a producer that is gone is forgotten")
+	s.Int(&t.Subscriptions.DispatcherMaxReadBatchSize, "dispatcherMaxReadBatchSize", 500, settings.Range{Min: 1, Max: 100_000},
+		"entries that one read asks for").In("entries").Dynamic()
+	s.Int(&t.Subscriptions.DispatcherMaxReadSizeBytes, "dispatcherMaxReadSizeBytes", 5<<20, settings.Range{Min: 1, Max: unlimited},
+		"bytes that one read asks for; a subscription that catches up reads up to 2 MiB ahead into the cache").In("bytes").Dynamic()
+	s.Int(&t.Subscriptions.DispatcherMaxRoundRobinBatchSize, "dispatcherMaxRoundRobinBatchSize", 20,
+		settings.Range{Min: 1, Max: 100_000}, "entries to one shared consumer before the next one's turn").In("entries").Dynamic()
+	s.Limit(&t.Subscriptions.MaxUnackedMessagesPerConsumer, "maxUnackedMessagesPerConsumer", 50_000,
+		"unacknowledged messages that block a shared consumer; 0: no limit").In("messages").Dynamic()
+	s.Limit(&t.Subscriptions.MaxUnackedMessagesPerSubscription, "maxUnackedMessagesPerSubscription", 200_000,
+		"unacknowledged messages that block a shared subscription; 0: no limit").In("messages").Dynamic()
 }
 
 // Parse reads the flags that the commands share.
@@ -265,7 +296,8 @@ func (c *Config) BrokerOptions() broker.Options {
 func noLimit(o topic.Options) topic.Options {
 	for _, p := range []*int{
 		&o.Subscriptions.MaxUnackedMessagesPerConsumer, &o.Subscriptions.MaxUnackedMessagesPerSubscription,
-		&o.Subscriptions.KeySharedLookAheadMsgInReplayThresholdPerConsumer, &o.Subscriptions.KeySharedLookAheadMsgInReplayThresholdPerSubscription,
+		&o.Subscriptions.KeySharedLookAheadMsgInReplayThresholdPerConsumer,
+		&o.Subscriptions.KeySharedLookAheadMsgInReplayThresholdPerSubscription,
 	} {
 		if *p == 0 {
 			*p = -1

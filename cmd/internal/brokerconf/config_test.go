@@ -22,7 +22,8 @@ func TestZeroDurations(t *testing.T) {
 	}
 	for _, name := range []string{
 		"keepAliveIntervalSeconds", "connectionLivenessCheckTimeoutMillis", "brokerShutdownTimeoutMs", "ledgerStallTimeoutMillis",
-		"brokerDeduplicationProducerInactivityTimeoutMinutes", "managedLedgerMaxLedgerRolloverTimeMinutes", "delayedDeliveryTickTimeMillis",
+		"brokerDeduplicationProducerInactivityTimeoutMinutes", "managedLedgerMaxLedgerRolloverTimeMinutes",
+		"delayedDeliveryTickTimeMillis",
 	} {
 		if _, _, _, _, err := Parse("test", []string{"--set", name + "=0"}); err == nil {
 			t.Errorf("%s=0 passed", name)
@@ -32,12 +33,16 @@ func TestZeroDurations(t *testing.T) {
 
 // The limit of the broker and its share arrive; a share that is none is refused.
 func TestUnackedLimitSettings(t *testing.T) {
-	c, _, _, _, err := Parse("test", []string{"--set", "maxUnackedMessagesPerBroker=7", "--set", "maxUnackedMessagesPerSubscriptionOnBrokerBlocked=0.5"})
+	c, _, _, _, err := Parse("test", []string{
+		"--set", "maxUnackedMessagesPerBroker=7", "--set", "maxUnackedMessagesPerSubscriptionOnBrokerBlocked=0.5",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o := c.BrokerOptions().Topic; o.Subscriptions.MaxUnackedMessagesPerBroker != 7 || o.Subscriptions.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked != 0.5 {
-		t.Errorf("%d, %v", o.Subscriptions.MaxUnackedMessagesPerBroker, o.Subscriptions.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked)
+	o := c.BrokerOptions().Topic
+	if o.Subscriptions.MaxUnackedMessagesPerBroker != 7 || o.Subscriptions.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked != 0.5 {
+		t.Errorf("%d, %v", o.Subscriptions.MaxUnackedMessagesPerBroker,
+			o.Subscriptions.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked)
 	}
 	for _, bad := range []string{"0", "1.1", "-1", "NaN", "x"} {
 		if _, _, _, _, err := Parse("test", []string{"--set", "maxUnackedMessagesPerSubscriptionOnBrokerBlocked=" + bad}); err == nil {
@@ -53,7 +58,9 @@ func TestInterceptorSettings(t *testing.T) {
 		"": {}, "AppendIndexMetadataInterceptor": {false, true}, pkg + "AppendBrokerTimestampMetadataInterceptor": {true, false},
 		pkg + "AppendBrokerTimestampMetadataInterceptor, " + pkg + "AppendIndexMetadataInterceptor": {true, true},
 	} {
-		c, _, _, _, err := Parse("test", []string{"--set", "brokerEntryMetadataInterceptors=" + value, "--set", "exposingBrokerEntryMetadataToClientEnabled=true"})
+		c, _, _, _, err := Parse("test", []string{
+			"--set", "brokerEntryMetadataInterceptors=" + value, "--set", "exposingBrokerEntryMetadataToClientEnabled=true",
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,12 +93,14 @@ func TestSettingsGoTogether(t *testing.T) {
 		}
 	}
 	c, _, _, _, err := Parse("test", []string{
-		"--set", "maxUnackedMessagesPerConsumer=-1", "--set", "subscribeThrottlingRatePerConsumer=-1", "--set", "brokerMaxConnections=-1",
+		"--set", "maxUnackedMessagesPerConsumer=-1", "--set", "subscribeThrottlingRatePerConsumer=-1", "--set",
+		"brokerMaxConnections=-1",
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o := c.BrokerOptions(); o.Topic.Subscriptions.MaxUnackedMessagesPerConsumer != -1 || o.Limits.SubscribeRate.Times != 0 || o.Limits.Connections != 0 {
+	o := c.BrokerOptions()
+	if o.Topic.Subscriptions.MaxUnackedMessagesPerConsumer != -1 || o.Limits.SubscribeRate.Times != 0 || o.Limits.Connections != 0 {
 		t.Errorf("%+v, %+v", o.Topic, o.Limits)
 	}
 }
@@ -104,7 +113,8 @@ func TestLoops(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := c.BrokerOptions()
-		if o.EnsureDefaults(); o.Loops != want {
+		o.EnsureDefaults()
+		if o.Loops != want {
 			t.Errorf("%s: %d loops, want %d", set, o.Loops, want)
 		}
 	}

@@ -29,9 +29,11 @@ type kafkaSettings struct {
 }
 
 func (k *kafkaSettings) register(s *settings.Set) {
-	s.Func("kafkaListeners", "", "NAME://host:port,…: ports for Kafka's clients. NAME is PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL, or one of kafkaProtocolMap; without a host, bindAddress; empty: none",
+	s.Func("kafkaListeners", "", "NAME://host:port,…: ports for Kafka's clients. NAME is PLAINTEXT, SSL, SASL_PLAINTEXT, "+
+		"SASL_SSL, or one of kafkaProtocolMap; without a host, bindAddress; empty: none",
 		kafkaAddresses(&k.Listeners))
-	s.Func("kafkaAdvertisedListeners", "", "NAME://host:port,…: what the clients of those listeners are told; by default their own host, or advertisedAddress, and their port",
+	s.Func("kafkaAdvertisedListeners", "", "NAME://host:port,…: what the clients of those listeners are told; by default their "+
+		"own host, or advertisedAddress, and their port",
 		kafkaAddresses(&k.advertised))
 	s.List(&k.protocols, "kafkaProtocolMap", "", "NAME:PROTOCOL,…: the security protocols of Kafka listeners with other names")
 	s.String(&k.tenant, "kafkaTenant", "public", "tenant of the topics that Kafka's clients name without one")
@@ -43,13 +45,19 @@ func (k *kafkaSettings) register(s *settings.Set) {
 
 func (k *kafkaSettings) registerGroups(s *settings.Set) {
 	g := &k.groups
-	s.DurationOrNone(&g.InitialRebalanceDelay, "kafkaGroupInitialRebalanceDelayMs", 3000, time.Millisecond, "how long an empty Kafka group waits for further members before it assigns partitions")
+	s.DurationOrNone(&g.InitialRebalanceDelay, "kafkaGroupInitialRebalanceDelayMs", 3000, time.Millisecond,
+		"how long an empty Kafka group waits for further members before it assigns partitions")
 	s.Duration(&g.MinSessionTimeout, "kafkaGroupMinSessionTimeoutMs", 6000, time.Millisecond, "least session.timeout.ms of a member")
-	s.Duration(&g.MaxSessionTimeout, "kafkaGroupMaxSessionTimeoutMs", 1_800_000, time.Millisecond, "greatest session.timeout.ms of a member")
-	s.Duration(&g.ConsumerSessionTimeout, "kafkaGroupConsumerSessionTimeoutMs", 45_000, time.Millisecond, "session timeout of the members with group.protocol=consumer")
-	s.Duration(&g.ConsumerHeartbeatInterval, "kafkaGroupConsumerHeartbeatIntervalMs", 5000, time.Millisecond, "their heartbeat interval")
-	s.Int(&g.MaxMembers, "kafkaGroupMaxSize", 10_000, settings.Range{Min: 1, Max: math.MaxInt32}, "most members of a Kafka group").In("members")
-	s.Duration(&g.OffsetsRetention, "kafkaOffsetsRetentionMinutes", 10_080, time.Minute, "how long a Kafka group keeps its offsets in a topic that none of its members subscribes to")
+	s.Duration(&g.MaxSessionTimeout, "kafkaGroupMaxSessionTimeoutMs", 1_800_000, time.Millisecond,
+		"greatest session.timeout.ms of a member")
+	s.Duration(&g.ConsumerSessionTimeout, "kafkaGroupConsumerSessionTimeoutMs", 45_000, time.Millisecond,
+		"session timeout of the members with group.protocol=consumer")
+	s.Duration(&g.ConsumerHeartbeatInterval, "kafkaGroupConsumerHeartbeatIntervalMs", 5000, time.Millisecond,
+		"their heartbeat interval")
+	s.Int(&g.MaxMembers, "kafkaGroupMaxSize", 10_000, settings.Range{Min: 1, Max: math.MaxInt32},
+		"most members of a Kafka group").In("members")
+	s.Duration(&g.OffsetsRetention, "kafkaOffsetsRetentionMinutes", 10_080, time.Minute,
+		"how long a Kafka group keeps its offsets in a topic that none of its members subscribes to")
 }
 
 func kafkaAddresses(entries *[]listenerEntry) func(string) error {
@@ -77,7 +85,8 @@ func kafkaAddresses(entries *[]listenerEntry) func(string) error {
 // KafkaOptions are those of the front end for Kafka's protocol, without TLS.
 func (c *Config) KafkaOptions() (o kafka.Options, err error) {
 	k := &c.Kafka
-	if o.Namespace, err = naming.ParseNamespaceName(k.tenant + "/" + k.namespace); err != nil {
+	o.Namespace, err = naming.ParseNamespaceName(k.tenant + "/" + k.namespace)
+	if err != nil {
 		return o, fmt.Errorf("%w: kafkaTenant and kafkaNamespace: %w", settings.ErrBadSetting, err)
 	}
 	o.ReplicationFactor = k.replicationFactor
@@ -111,7 +120,8 @@ func (c *Config) kafkaListener(e listenerEntry) (kafka.Listener, error) {
 		Name: e.Name, Address: net.JoinHostPort(host, e.Url.Port()),
 		TLS: strings.HasSuffix(security, "SSL"), SASL: strings.HasPrefix(security, "SASL_"),
 	}
-	if l.Advertised = l.Address; e.Url.Hostname() == "" || net.ParseIP(host).IsUnspecified() {
+	l.Advertised = l.Address
+	if e.Url.Hostname() == "" || net.ParseIP(host).IsUnspecified() {
 		l.Advertised = net.JoinHostPort(c.host(), e.Url.Port())
 	}
 	for _, a := range c.Kafka.advertised {

@@ -24,13 +24,16 @@ func (e listenerEntry) String() string { return e.Name + ":" + e.Url.String() }
 
 func (c *Config) registerListeners(s *settings.Set) {
 	o := &c.Options
-	s.Func("advertisedListeners", "", "name:pulsar://host:port,name:http://host:port,…: what lookups and redirects answer to the clients of a listener; also pulsar+ssl:// and https://",
+	s.Func("advertisedListeners", "", "name:pulsar://host:port,name:http://host:port,…: what lookups and redirects answer to "+
+		"the clients of a listener; also pulsar+ssl:// and https://",
 		func(v string) error {
 			return cmp.Or(listeners(&o.Listeners, "pulsar")(v), listeners(&o.WebListeners, "http")(v),
 				listeners(&o.ListenersTLS, "pulsar+ssl")(v), listeners(&o.WebListenersTLS, "https")(v))
 		})
-	s.String(&o.InternalListener, "internalListenerName", "", "listener of other brokers, and of clients that have none; where advertisedListeners has no address for it, advertisedAddress counts")
-	s.Func("bindAddresses", "", "name:pulsar://ip:port,name:http://ip:port,…: further ports, whose clients belong to that listener unless they name another; also pulsar+ssl:// and https://",
+	s.String(&o.InternalListener, "internalListenerName", "", "listener of other brokers, and of clients that have none; where "+
+		"advertisedListeners has no address for it, advertisedAddress counts")
+	s.Func("bindAddresses", "", "name:pulsar://ip:port,name:http://ip:port,…: further ports, whose clients belong to that "+
+		"listener unless they name another; also pulsar+ssl:// and https://",
 		func(v string) (err error) {
 			c.Binds, err = parseListeners(v)
 			return err
@@ -72,7 +75,9 @@ func listeners(p *map[string]string, scheme string) func(string) error {
 
 func (c *Config) listenersOf(scheme string) map[string]string {
 	o := &c.Options
-	return map[string]map[string]string{"pulsar": o.Listeners, "pulsar+ssl": o.ListenersTLS, "http": o.WebListeners, "https": o.WebListenersTLS}[scheme]
+	return map[string]map[string]string{
+		"pulsar": o.Listeners, "pulsar+ssl": o.ListenersTLS, "http": o.WebListeners, "https": o.WebListenersTLS,
+	}[scheme]
 }
 
 // ServesScheme reports that a port is open for URLs of that scheme.
@@ -86,7 +91,9 @@ func (c *Config) InternalURL(scheme string) string {
 	if port, open := c.MainPort(scheme); open {
 		return cmp.Or(listed, scheme+"://"+c.advertise(port))
 	}
-	if slices.ContainsFunc(c.BindAddresses(scheme), func(b pulsar.BindAddress) bool { return b.Listener == c.Options.InternalListener }) && c.ServesScheme(scheme) {
+	if slices.ContainsFunc(c.BindAddresses(scheme), func(b pulsar.BindAddress) bool {
+		return b.Listener == c.Options.InternalListener
+	}) && c.ServesScheme(scheme) {
 		return listed
 	}
 	return ""
@@ -100,7 +107,8 @@ func (c *Config) WebURL() string { return c.InternalURL("http") }
 // bindAddress returns where an entry of bindAddresses listens: the main port of its scheme if the two overlap.
 func (c *Config) bindAddress(e listenerEntry) string {
 	port, open := c.MainPort(e.Url.Scheme)
-	if open && e.Url.Port() == strconv.Itoa(port) && (net.ParseIP(c.Bind).IsUnspecified() || net.ParseIP(e.Url.Hostname()).IsUnspecified()) {
+	if open && e.Url.Port() == strconv.Itoa(port) &&
+		(net.ParseIP(c.Bind).IsUnspecified() || net.ParseIP(e.Url.Hostname()).IsUnspecified()) {
 		return c.Address(port)
 	}
 	return e.Url.Host

@@ -36,7 +36,8 @@ func TestBindAddresses(t *testing.T) {
 		"0.0.0.0:1":                                        "is not name:",
 	} {
 		c, _, _, _, err := Parse("test", []string{
-			"--set", "advertisedListeners=out:pulsar://a:1,out:http://a:2", "--set", "internalListenerName=in", "--set", "bindAddresses=" + value,
+			"--set", "advertisedListeners=out:pulsar://a:1,out:http://a:2", "--set", "internalListenerName=in", "--set",
+			"bindAddresses=" + value,
 		})
 		got := fmt.Sprint(err)
 		if err == nil {
@@ -54,7 +55,8 @@ func TestInternalListener(t *testing.T) {
 		"a": "pulsar://a:1 http://a:2", "b": "pulsar://b:1 http://me:8080",
 	} {
 		c, _, _, _, err := Parse("test", []string{
-			"--set", "advertisedListeners=a:pulsar://a:1,a:http://a:2,b:pulsar://b:1", "--set", "advertisedAddress=me", "--set", "internalListenerName=" + name,
+			"--set", "advertisedListeners=a:pulsar://a:1,a:http://a:2,b:pulsar://b:1", "--set", "advertisedAddress=me", "--set",
+			"internalListenerName=" + name,
 		})
 		if got := c.serviceURL() + " " + c.WebURL(); err != nil || got != want {
 			t.Errorf("%q: %s, %v; want %s", name, got, err, want)

@@ -39,7 +39,8 @@ func parseFile(t *testing.T, text string, args ...string) (c *Config, log string
 
 // A whole broker.conf is accepted, also strictly, and one line says how much of it has no effect.
 func TestPulsarsFileIsAccepted(t *testing.T) {
-	c, log, err := parseFile(t, brokerConf("clusterName=mine", "maxTenants=7", "bookkeeper_opportunisticStriping=true"), "--strict-config")
+	c, log, err := parseFile(t,
+		brokerConf("clusterName=mine", "maxTenants=7", "bookkeeper_opportunisticStriping=true"), "--strict-config")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,14 +64,17 @@ func TestMisspelledName(t *testing.T) {
 	if err != nil || !strings.Contains(log, "brokerServicePrt") {
 		t.Errorf("%v: %s", err, log)
 	}
-	if _, _, err = parseFile(t, text, "--strict-config"); err == nil || !strings.Contains(err.Error(), "unknown name brokerServicePrt") {
+	_, _, err = parseFile(t, text, "--strict-config")
+	if err == nil || !strings.Contains(err.Error(), "unknown name brokerServicePrt") {
 		t.Errorf("strict: %v", err)
 	}
 }
 
 // What would leave a broker less protected than its file says is refused.
 func TestProtectionIsNotIgnored(t *testing.T) {
-	for _, set := range []string{"authenticationEnabled=true", "authorizationEnabled=true", "tlsRequireTrustedClientCertOnConnect=true"} {
+	for _, set := range []string{
+		"authenticationEnabled=true", "authorizationEnabled=true", "tlsRequireTrustedClientCertOnConnect=true",
+	} {
 		name, _, _ := strings.Cut(set, "=")
 		if (&Config{}).register().Values()[name] != "" {
 			continue // supported

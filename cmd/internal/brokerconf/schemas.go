@@ -11,13 +11,16 @@ import (
 func (c *Config) registerSchemas(s *settings.Set) {
 	o := &c.Options.Schemas
 	s.Func("schemaCompatibilityStrategy", string(schema.Full),
-		"which changes of a topic's schema are allowed: BACKWARD, FORWARD, FULL, each also with _TRANSITIVE, ALWAYS_COMPATIBLE or ALWAYS_INCOMPATIBLE",
+		"which changes of a topic's schema are allowed: BACKWARD, FORWARD, FULL, each also with _TRANSITIVE, ALWAYS_COMPATIBLE or "+
+			"ALWAYS_INCOMPATIBLE",
 		func(v string) (err error) {
-			if o.Strategy, err = schema.ParseStrategy(strings.ToUpper(v)); o.Strategy == schema.Undefined {
+			o.Strategy, err = schema.ParseStrategy(strings.ToUpper(v))
+			if o.Strategy == schema.Undefined {
 				o.Strategy = schema.Full
 			}
 			return err
 		})
-	s.Func("isAllowAutoUpdateSchemaEnabled", "true", "clients may add versions of a schema; false: only the admin API may", settings.Inverted(&o.DisableAutoUpdate))
+	s.Func("isAllowAutoUpdateSchemaEnabled", "true", "clients may add versions of a schema; false: only the admin API may",
+		settings.Inverted(&o.DisableAutoUpdate))
 	s.Bool(&o.ValidationEnforced, "isSchemaValidationEnforced", false, "refuse producers without a schema on topics that have one")
 }

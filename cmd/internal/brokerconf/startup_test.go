@@ -10,7 +10,9 @@ import (
 
 // Every dynamic setting reaches the options when it is stored, and is what brokerd was started with when it is not.
 func TestStorable(t *testing.T) {
-	c, _, _, _, err := Parse("test", []string{"--set", "maxPublishRatePerTopicInMessages=7", "--set", "gossipSecretKey=abcdefghijklmnop"})
+	c, _, _, _, err := Parse("test", []string{
+		"--set", "maxPublishRatePerTopicInMessages=7", "--set", "gossipSecretKey=abcdefghijklmnop",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,14 +24,18 @@ func TestStorable(t *testing.T) {
 		t.Error("the secret shows")
 	}
 	other := map[string]string{ // another value than the default of each
-		"inProgressRequestFrameMemoryLimitEnabled": "TRACKING", "allowAutoTopicCreation": "false", "managedLedgerCacheCopyEntries": "true",
-		"allowAutoTopicCreationType": "partitioned", "allowAutoSubscriptionCreation": "false", "brokerDeleteInactiveTopicsEnabled": "false",
-		"brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up", "dispatchThrottlingOnNonBacklogConsumerEnabled": "false",
-		"backlogQuotaCheckEnabled": "false", "backlogQuotaDefaultRetentionPolicy": "producer_exception",
+		"inProgressRequestFrameMemoryLimitEnabled": "TRACKING", "allowAutoTopicCreation": "false",
+		"managedLedgerCacheCopyEntries": "true",
+		"allowAutoTopicCreationType":    "partitioned", "allowAutoSubscriptionCreation": "false",
+		"brokerDeleteInactiveTopicsEnabled":             "false",
+		"brokerDeleteInactiveTopicsMode":                "delete_when_subscriptions_caught_up",
+		"dispatchThrottlingOnNonBacklogConsumerEnabled": "false",
+		"backlogQuotaCheckEnabled":                      "false", "backlogQuotaDefaultRetentionPolicy": "producer_exception",
 		"loadBalancerSheddingEnabled": "false", "loadBalancerAutoBundleSplitEnabled": "false",
 		"loadBalancerSheddingConditionHitCountThreshold": "4", "loadBalancerNamespaceBundleSplitConditionHitCountThreshold": "4",
 		"forceDeleteNamespaceAllowed": "true", "forceDeleteTenantAllowed": "true", "replicationStartAt": "earliest",
-		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "allowAutoNamespaceCreation": "false", "encryptionRequireOnProducer": "true",
+		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "allowAutoNamespaceCreation": "false",
+		"encryptionRequireOnProducer": "true",
 	}
 	for _, name := range c.BrokerOptions().Settings.Dynamic() {
 		value := other[name]
@@ -51,6 +57,8 @@ func TestStorable(t *testing.T) {
 
 // sameDynamic compares what dynamic settings may change.
 func sameDynamic(a, b *broker.Options) bool {
-	return a.Admission == b.Admission && a.Limits == b.Limits && a.Cache.CopyEntries == b.Cache.CopyEntries && a.Rules == b.Rules && a.Topic == b.Topic &&
-		reflect.DeepEqual(a.Policies, b.Policies) && reflect.DeepEqual(a.Authorization, b.Authorization) && reflect.DeepEqual(a.Load, b.Load)
+	return a.Admission == b.Admission && a.Limits == b.Limits && a.Cache.CopyEntries == b.Cache.CopyEntries && a.Rules == b.Rules &&
+		a.Topic == b.Topic &&
+		reflect.DeepEqual(a.Policies, b.Policies) && reflect.DeepEqual(a.Authorization, b.Authorization) &&
+		reflect.DeepEqual(a.Load, b.Load)
 }

@@ -33,29 +33,39 @@ type tlsFiles struct {
 }
 
 func (t *tlsSettings) register(s *settings.Set) {
-	s.Func("brokerServicePortTls", "", "port of the Pulsar binary protocol with TLS, usually 6651", optionalPort(&t.port, &t.noPort, 0))
-	s.Func("webServicePortTls", "", "port of the admin API, health and metrics with TLS, usually 8443", optionalPort(&t.WebPort, &t.noWebPort, 0))
+	s.Func("brokerServicePortTls", "", "port of the Pulsar binary protocol with TLS, usually 6651",
+		optionalPort(&t.port, &t.noPort, 0))
+	s.Func("webServicePortTls", "", "port of the admin API, health and metrics with TLS, usually 8443",
+		optionalPort(&t.WebPort, &t.noWebPort, 0))
 	s.Bool(&t.demanded, "tlsEnabled", false, "refuse to start without a TLS port; the ports alone turn TLS on")
-	s.String(&t.Server.cert, "tlsCertificateFilePath", "", "PEM file with the certificate of the TLS ports, followed by its intermediates")
+	s.String(&t.Server.cert, "tlsCertificateFilePath",
+		"", "PEM file with the certificate of the TLS ports, followed by its intermediates")
 	s.String(&t.Server.key, "tlsKeyFilePath", "", "PEM file with the key of that certificate")
 	s.String(&t.Server.trust, "tlsTrustCertsFilePath", "", "PEM file with the CAs of clients' certificates; empty: none is trusted")
-	s.Bool(&t.RequireCert, "tlsRequireTrustedClientCertOnConnect", false, "the TLS ports refuse clients without a trusted certificate")
-	s.Bool(&t.AllowUntrusted, "tlsAllowInsecureConnection", false, "let a client with an untrusted certificate connect; it never authenticates the client")
-	s.DurationOrNone(&t.Refresh, "tlsCertRefreshCheckDurationSec", 300, time.Second, "how often certificates, keys and CAs are read again; 0: every second")
+	s.Bool(&t.RequireCert, "tlsRequireTrustedClientCertOnConnect", false,
+		"the TLS ports refuse clients without a trusted certificate")
+	s.Bool(&t.AllowUntrusted, "tlsAllowInsecureConnection", false,
+		"let a client with an untrusted certificate connect; it never authenticates the client")
+	s.DurationOrNone(&t.Refresh, "tlsCertRefreshCheckDurationSec", 300, time.Second,
+		"how often certificates, keys and CAs are read again; 0: every second")
 	t.Binary.register(s, "tls", "brokerServicePortTls")
 	t.Web.register(s, "webServiceTls", "webServicePortTls")
 	t.Server.registerStores(s, "tls")
 
-	s.Bool(&t.PeerEnabled, "brokerClientTlsEnabled", false, "call the admin API of other brokers only by https; otherwise only those without a plain port")
-	s.String(&t.Client.trust, "brokerClientTrustCertsFilePath", "", "PEM file with the CAs of other brokers' certificates; empty: the system's")
-	s.String(&t.Client.cert, "brokerClientCertificateFilePath", "", "PEM file with the certificate that is presented to other brokers")
+	s.Bool(&t.PeerEnabled, "brokerClientTlsEnabled", false,
+		"call the admin API of other brokers only by https; otherwise only those without a plain port")
+	s.String(&t.Client.trust, "brokerClientTrustCertsFilePath", "",
+		"PEM file with the CAs of other brokers' certificates; empty: the system's")
+	s.String(&t.Client.cert, "brokerClientCertificateFilePath", "",
+		"PEM file with the certificate that is presented to other brokers")
 	s.String(&t.Client.key, "brokerClientKeyFilePath", "", "PEM file with the key of that certificate")
 	t.Peer.register(s, "brokerClientTls", "calls to other brokers")
 	t.Client.registerStores(s, "brokerClientTls")
 }
 
 func (f *tlsFiles) registerStores(s *settings.Set, prefix string) {
-	s.Bool(&f.useStores, prefix+"EnabledWithKeyStore", false, "read "+prefix+"KeyStore and "+prefix+"TrustStore instead of PEM files")
+	s.Bool(&f.useStores, prefix+"EnabledWithKeyStore", false,
+		"read "+prefix+"KeyStore and "+prefix+"TrustStore instead of PEM files")
 	f.keyStore.register(s, prefix+"KeyStore", "one key and its certificate")
 	f.trustStore.register(s, prefix+"TrustStore", "the trusted CAs")
 }
@@ -74,7 +84,8 @@ func (f *tlsFiles) Options() certs.Options {
 func optionalPort(port *int, empty *bool, def int) func(string) error {
 	return func(v string) (err error) {
 		*empty = v == ""
-		if *port, err = strconv.Atoi(cmp.Or(v, strconv.Itoa(def))); err != nil || *port < 0 || *port > 65535 {
+		*port, err = strconv.Atoi(cmp.Or(v, strconv.Itoa(def)))
+		if err != nil || *port < 0 || *port > 65535 {
 			return fmt.Errorf("%q is not a whole number within 0..65535", v)
 		}
 		return nil
@@ -134,7 +145,8 @@ func (c *Config) checkTLS() error {
 	case files.CertFile == "" || files.KeyFile == "":
 		err = errors.New("a TLS port needs tlsCertificateFilePath and tlsKeyFilePath, or tlsKeyStore with tlsEnabledWithKeyStore=true")
 	case t.RequireCert && files.TrustFile == "" && !t.AllowUntrusted:
-		err = errors.New("tlsRequireTrustedClientCertOnConnect=true needs tlsTrustCertsFilePath, or tlsTrustStore with tlsEnabledWithKeyStore=true")
+		err = errors.New(
+			"tlsRequireTrustedClientCertOnConnect=true needs tlsTrustCertsFilePath, or tlsTrustStore with tlsEnabledWithKeyStore=true")
 	default:
 		err = errors.Join(t.Binary.parse(), t.Web.parse(), t.Peer.parse())
 	}

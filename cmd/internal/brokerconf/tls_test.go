@@ -9,9 +9,11 @@ import (
 func TestTLSSettings(t *testing.T) {
 	const on = "tlsCertificateFilePath=c tlsKeyFilePath=k brokerServicePortTls=1 "
 	for settings, want := range map[string]string{
-		"brokerServicePort= webServicePort= tlsCiphers=x":                    "localhost:6650|pulsar://localhost:6650||http://localhost:8080||",
-		on + "webServicePort=":                                               "localhost:6650|pulsar://localhost:6650|pulsar+ssl://localhost:1|http://localhost:8080||",
-		on + "webServicePortTls=2 brokerServicePort= webServicePort=":        "localhost:1||pulsar+ssl://localhost:1||https://localhost:2|",
+		"brokerServicePort= webServicePort= tlsCiphers=x": "localhost:6650|pulsar://localhost:6650||http://localhost:8080||",
+		on +
+			"webServicePort=": "localhost:6650|pulsar://localhost:6650|pulsar+ssl://localhost:1|http://localhost:8080||",
+		on +
+			"webServicePortTls=2 brokerServicePort= webServicePort=": "localhost:1||pulsar+ssl://localhost:1||https://localhost:2|",
 		on + "advertisedListeners=a:pulsar+ssl://a:3 internalListenerName=a": "|pulsar+ssl://a:3|",
 		on + "bindAddresses=a:https://0.0.0.0:3":                             "no https:// address",
 		"webServicePortTls=1":                                                "needs tlsCertificateFilePath",
@@ -30,7 +32,8 @@ func TestTLSSettings(t *testing.T) {
 	} {
 		c, _, err := parseFile(t, strings.ReplaceAll(settings, " ", "\n"))
 		got := fmt.Sprint(err)
-		if a := c.TLS.Binary.Config(); err == nil {
+		a := c.TLS.Binary.Config()
+		if err == nil {
 			got = fmt.Sprintf("%s|%s|%s|%s|%s|versions %x..%x %x %v", c.BrokerID(), c.serviceURL(), c.InternalURL("pulsar+ssl"),
 				c.WebURL(), c.InternalURL("https"), a.MinVersion, a.MaxVersion, a.CipherSuites, c.TLSWarnings())
 		}

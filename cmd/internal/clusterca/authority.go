@@ -37,7 +37,8 @@ const (
 	stateFile = "state.json"
 )
 
-// state names generations. Other is trusted besides: the next one after the step "trust", the previous one after "switch", else 0.
+// state names generations. Other is trusted besides: the next one after the step "trust", the previous one after "switch", else
+// 0.
 type state struct {
 	Signer int `json:"signer"`
 	Other  int `json:"other,omitempty"`
@@ -69,7 +70,8 @@ func Open(dir string, create bool) (_ *Authority, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, err
 	}
-	if a.Closer, err = (vfs.Disk{}).Lock(filepath.Join(dir, caDir, "lock")); err != nil {
+	a.Closer, err = (vfs.Disk{}).Lock(filepath.Join(dir, caDir, "lock"))
+	if err != nil {
 		return nil, fmt.Errorf("cannot lock %s: %w", dir, err)
 	}
 	if err := a.readState(path); err != nil {
@@ -109,11 +111,13 @@ func (a *Authority) path(generation int, file string) string {
 }
 
 func (a *Authority) load() (err error) {
-	if a.signer, err = certs.LoadCA(a.path(a.state.Signer, TrustFile), a.path(a.state.Signer, caKeyFile)); err != nil {
+	a.signer, err = certs.LoadCA(a.path(a.state.Signer, TrustFile), a.path(a.state.Signer, caKeyFile))
+	if err != nil {
 		return err
 	}
 	a.trust = a.signer.Cert
-	if a.keys, err = os.ReadFile(a.path(a.state.Signer, KeyringFile)); err != nil || a.state.Other == 0 {
+	a.keys, err = os.ReadFile(a.path(a.state.Signer, KeyringFile))
+	if err != nil || a.state.Other == 0 {
 		return err
 	}
 	cert, certErr := os.ReadFile(a.path(a.state.Other, TrustFile))

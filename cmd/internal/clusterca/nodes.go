@@ -28,7 +28,8 @@ func ParseNodes(args []string) ([]Node, error) {
 	for _, arg := range args {
 		name, hosts, hasHosts := strings.Cut(arg, "=")
 		if !namePattern.MatchString(name) || strings.EqualFold(name, caDir) {
-			return nil, fmt.Errorf("%q cannot name a node: use up to 64 letters, digits, '.', '_' and '-', but not %q; flags go first", name, caDir)
+			return nil, fmt.Errorf("%q cannot name a node: use up to 64 letters, digits, '.', '_' and '-', but not %q; flags go first",
+				name, caDir)
 		}
 		n := Node{Name: name}
 		if hasHosts {
@@ -75,7 +76,9 @@ func (a *Authority) read(name string) (Node, error) {
 func (a *Authority) Add(n Node) error {
 	has, err := a.read(n.Name)
 	if errors.Is(err, os.ErrNotExist) {
-		return createDir(filepath.Join(a.dir, n.Name), func(dir string) error { return errors.Join(a.issue(dir, n), a.writeShared(dir)) })
+		return createDir(filepath.Join(a.dir, n.Name), func(dir string) error {
+			return errors.Join(a.issue(dir, n), a.writeShared(dir))
+		})
 	}
 	if err != nil {
 		return err
@@ -109,5 +112,6 @@ func (a *Authority) issue(dir string, n Node) error {
 }
 
 func (a *Authority) writeShared(dir string) error {
-	return errors.Join(certs.WriteFile(filepath.Join(dir, TrustFile), a.trust, 0o644), certs.WriteFile(filepath.Join(dir, KeyringFile), a.keys, 0o600))
+	return errors.Join(certs.WriteFile(filepath.Join(dir, TrustFile), a.trust, 0o644),
+		certs.WriteFile(filepath.Join(dir, KeyringFile), a.keys, 0o600))
 }

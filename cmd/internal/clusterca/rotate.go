@@ -69,7 +69,9 @@ func (a *Authority) advance(nodes []Node) error {
 
 // signed reports whether a node's certificate, expired or not, is of the CA that signs now.
 func (a *Authority) signed(n Node) bool {
-	_, err := n.Cert.Verify(x509.VerifyOptions{Roots: a.signer.Pool(), CurrentTime: n.Cert.NotBefore, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	_, err := n.Cert.Verify(x509.VerifyOptions{
+		Roots: a.signer.Pool(), CurrentTime: n.Cert.NotBefore, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
 	return err == nil
 }
 

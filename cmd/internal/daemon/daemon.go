@@ -119,7 +119,8 @@ func explain(err error) error {
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
 		return fmt.Errorf("%w: check the owner and the mode of the path", err)
 	case strings.Contains(err.Error(), "no private IP address found"):
-		return fmt.Errorf("%w: bindAddress is all addresses and none of this machine can be given to others; set advertisedAddress, or bindAddress", err)
+		return fmt.Errorf("%w: bindAddress is all addresses and none of this machine can be given to others; set "+
+			"advertisedAddress, or bindAddress", err)
 	}
 	return err
 }
@@ -130,7 +131,10 @@ type Sets []string
 func (s *Sets) String() string { return strings.Join(*s, " ") }
 
 // Set appends one name=value.
-func (s *Sets) Set(v string) error { *s = append(*s, v); return nil }
+func (s *Sets) Set(v string) error {
+	*s = append(*s, v)
+	return nil
+}
 
 // LogOptions are the settings of the log.
 type LogOptions struct {

@@ -31,7 +31,8 @@ func AskReadyTLS(ctx context.Context, bind string, port int, config *tls.Config)
 	if err != nil {
 		return err
 	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}, Timeout: 8 * time.Second} // no proxy
+	// no proxy
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}, Timeout: 8 * time.Second}
 	resp, err := client.Do(req)
 	if err != nil {
 		return fmt.Errorf("not ready: %w", err)

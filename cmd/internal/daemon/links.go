@@ -38,16 +38,22 @@ type Links struct {
 // Register adds the settings to a set.
 func (l *Links) Register(s *settings.Set, names LinkNames) {
 	l.names = names
-	s.String(&l.dir, "clusterSecretsDirectory", "", "directory with tls.crt, tls.key, ca.crt and gossip.keys, as bookied certs makes it: the default of the next four settings")
+	s.String(&l.dir, "clusterSecretsDirectory", "", "directory with tls.crt, tls.key, ca.crt and gossip.keys, as bookied certs "+
+		"makes it: the default of the next four settings")
 	s.String(&l.cert, names.Cert, "", "PEM certificate for mutual TLS with bookies")
 	s.String(&l.key, names.Key, "", "PEM key of that certificate")
-	s.String(&l.trust, names.Trust, "", "PEM file of the cluster's CAs; whoever has a certificate of theirs can read and change all data")
-	s.String(&l.keyring, "gossipKeyringFile", "", "file of keys in base64, one a line, read again every second; the first encrypts the gossip, all decrypt it")
-	s.DurationOrNone(&l.refresh, names.Refresh, 1, time.Second, "time between two reads of the PEM files for bookies; 0: the default")
+	s.String(&l.trust, names.Trust, "",
+		"PEM file of the cluster's CAs; whoever has a certificate of theirs can read and change all data")
+	s.String(&l.keyring, "gossipKeyringFile", "",
+		"file of keys in base64, one a line, read again every second; the first encrypts the gossip, all decrypt it")
+	s.DurationOrNone(&l.refresh, names.Refresh, 1, time.Second,
+		"time between two reads of the PEM files for bookies; 0: the default")
 	s.Bool(&l.required, names.Required, false, "refuse to start without those PEM files; with them, TLS is always mutual")
-	s.Func("clusterSecurityPhase", phaseRequire, "to secure a running cluster, restart all daemons with accept, then with send, then with require; only that protects",
+	s.Func("clusterSecurityPhase", phaseRequire,
+		"to secure a running cluster, restart all daemons with accept, then with send, then with require; only that protects",
 		func(v string) error {
-			if l.phase = v; v != phaseAccept && v != phaseSend && v != phaseRequire {
+			l.phase = v
+			if v != phaseAccept && v != phaseSend && v != phaseRequire {
 				return fmt.Errorf("%q is none of accept, send, require", v)
 			}
 			return nil
@@ -69,7 +75,9 @@ func (l *Links) TrustFile() string { return l.path(l.trust, clusterca.TrustFile)
 
 // Keyring returns the options of gossip.
 func (l *Links) Keyring() cluster.Keyring {
-	return cluster.Keyring{File: l.path(l.keyring, clusterca.KeyringFile), AcceptFormer: l.phase != phaseRequire, SendFormer: l.phase == phaseAccept}
+	return cluster.Keyring{
+		File: l.path(l.keyring, clusterca.KeyringFile), AcceptFormer: l.phase != phaseRequire, SendFormer: l.phase == phaseAccept,
+	}
 }
 
 // Check refuses an incomplete set of files. It reads none.
@@ -88,7 +96,8 @@ func (l *Links) CheckGossip(log *slog.Logger, secretKey string) error {
 	}
 	switch file := l.Keyring().File; {
 	case file != "" && secretKey != "" && l.phase == phaseRequire:
-		return fmt.Errorf("%w: gossipSecretKey and the keyring %s go together only while clusterSecurityPhase is accept or send", settings.ErrBadSetting, file)
+		return fmt.Errorf("%w: gossipSecretKey and the keyring %s go together only while clusterSecurityPhase is accept or send",
+			settings.ErrBadSetting, file)
 	case file != "":
 		if _, err := cluster.ReadKeyring(file); err != nil {
 			return fmt.Errorf("gossipKeyringFile: %w", err)
@@ -105,8 +114,9 @@ func (l *Links) Open(log *slog.Logger, meters metric.MeterProvider) (*mtls.Endpo
 		return nil, err
 	}
 	files := certs.Options{
-		Name: "cluster", CertFile: l.path(l.cert, clusterca.CertFile), KeyFile: l.path(l.key, clusterca.KeyFile), TrustFile: l.TrustFile(),
-		Refresh: l.refresh, Logger: log, MeterProvider: meters,
+		Name: "cluster", CertFile: l.path(l.cert, clusterca.CertFile), KeyFile: l.path(l.key, clusterca.KeyFile),
+		TrustFile: l.TrustFile(),
+		Refresh:   l.refresh, Logger: log, MeterProvider: meters,
 	}
 	e, err := mtls.Open(mtls.Options{Options: files, AcceptPlain: l.phase != phaseRequire, DialPlain: l.phase == phaseAccept})
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"geminga/cmd/internal/settings"
 )
 
-// With idle processors, Go wakes a thread at nearly every hand-over between goroutines. So a daemon runs on one processor for as long
-// as that is enough (docs/internals/decisions/031-one-processor-while-it-is-enough.md).
+// With idle processors, Go wakes a thread at nearly every hand-over between goroutines. So a daemon runs on one processor for as
+// long as that is enough (docs/internals/decisions/031-one-processor-while-it-is-enough.md).
 const (
 	loadWindow = 50 * time.Millisecond
 	// In cores. The same work costs more on all processors, so what is calm there is far from busy on one.
@@ -30,7 +30,8 @@ type Processors struct {
 // Register adds its setting.
 func (p *Processors) Register(s *settings.Set) {
 	s.Bool(&p.Adaptive, "adaptiveProcessorsEnabled", true,
-		"run on one processor while that is enough, which saves CPU time, and on all under more load; GOMAXPROCS in the environment also turns it off")
+		"run on one processor while that is enough, which saves CPU time, and on all under more load; GOMAXPROCS in the "+
+			"environment also turns it off")
 }
 
 // Adapt works until stop, which gives all processors back. Whatever is sized by GOMAXPROCS must have been made before.
@@ -56,12 +57,13 @@ func useOne(one bool) {
 	}
 }
 
-// neverIdle reports whether other goroutines are ready to run for half a window on end. On a crowded machine that shows an overload
-// which the CPU time hides.
+// neverIdle reports whether other goroutines are ready to run for half a window on end. On a crowded machine that shows an
+// overload which the CPU time hides.
 func neverIdle() bool {
 	ready := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
 	for began := time.Now(); time.Since(began) < loadWindow/2; runtime.Gosched() {
-		if metrics.Read(ready); ready[0].Value.Uint64() == 0 {
+		metrics.Read(ready)
+		if ready[0].Value.Uint64() == 0 {
 			return false
 		}
 	}
@@ -78,7 +80,8 @@ func followLoad(ctx context.Context, used func() time.Duration, crowded func() b
 			return
 		case <-timer.C:
 		}
-		if choice.crowded++; !choice.one || !crowded() {
+		choice.crowded++
+		if !choice.one || !crowded() {
 			choice.crowded = 0
 		}
 		now, after := time.Now(), used()

@@ -41,7 +41,9 @@ func TestProcessorsFollowTheLoad(t *testing.T) {
 	if at := switches(t, time.Minute, false, func(time.Duration) float64 { return 3 }); len(at) != 0 {
 		t.Errorf("a busy process changes at %v", at)
 	}
-	if at := switches(t, 2*leastCalm, true, bursts(time.Hour)); !slices.Equal(at, []time.Duration{leastCalm, leastCalm + mostCrowded*loadWindow}) {
+	if at := switches(t, 2*leastCalm, true, bursts(time.Hour)); !slices.Equal(at, []time.Duration{
+		leastCalm, leastCalm + mostCrowded*loadWindow,
+	}) {
 		t.Errorf("a process that gets less CPU time than it needs changes at %v", at)
 	}
 	const rare = 10 * time.Minute
@@ -70,7 +72,8 @@ func TestProcessorsAreGivenBack(t *testing.T) {
 			stop := Processors{tc.adaptive}.Adapt()
 			<-time.After(time.Minute)
 			idle := runtime.GOMAXPROCS(0)
-			if stop(); idle != tc.want || runtime.GOMAXPROCS(0) != all {
+			stop()
+			if idle != tc.want || runtime.GOMAXPROCS(0) != all {
 				t.Errorf("%+v: %d processors when idle, %d of %d afterwards", tc, idle, runtime.GOMAXPROCS(0), all)
 			}
 		})

@@ -149,7 +149,8 @@ func (l *loading) assign(g line) {
 	changed := value != "" && value != def
 	switch {
 	case foreign && protects && changed:
-		l.fault("%s: %s is not supported, and without it there would be less protection than asked for; remove it to go on", g.source, Redact(g.name+"="+value))
+		l.fault("%s: %s is not supported, and without it there would be less protection than asked for; remove it to go on", g.source,
+			Redact(g.name+"="+value))
 	case foreign:
 		if l.unsupported == nil {
 			l.unsupported = map[string]bool{}

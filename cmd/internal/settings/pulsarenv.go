@@ -22,7 +22,8 @@ func (l *loading) pulsarVariables(environ []string, own []line) (lines []line) {
 		case !named:
 			lines = append(lines, line{name: name, value: value, source: "environment " + variable, mayBeUnknown: true})
 		case strings.TrimSpace(winner.value) != strings.TrimSpace(value):
-			l.doubt("environment %s has no effect, because %s gives another value; %s would win over a file", variable, winner.source, EnvPrefix+name)
+			l.doubt("environment %s has no effect, because %s gives another value; %s would win over a file", variable,
+				winner.source, EnvPrefix+name)
 		}
 	}
 	return lines

@@ -49,7 +49,8 @@ func (l *loading) hideStraySecrets(given []line) {
 			continue
 		}
 		given[i].name = Redact(g.name)
-		if foreign, _, _ := l.set.foreign.find(g.name); !foreign && i > 0 && secretName(given[i-1].name) && strings.Trim(g.value, "=") == "" {
+		foreign, _, _ := l.set.foreign.find(g.name)
+		if !foreign && i > 0 && secretName(given[i-1].name) && strings.Trim(g.value, "=") == "" {
 			given[i].name = masked + " (" + g.source + ")"
 		}
 	}

@@ -49,16 +49,28 @@ type Setting struct {
 }
 
 // In says what the number counts.
-func (st *Setting) In(unit string) *Setting { st.unit = unit; return st }
+func (st *Setting) In(unit string) *Setting {
+	st.unit = unit
+	return st
+}
 
 // Dynamic says that the value can be changed at run time.
-func (st *Setting) Dynamic() *Setting { st.dynamic = true; return st }
+func (st *Setting) Dynamic() *Setting {
+	st.dynamic = true
+	return st
+}
 
 // Secret says that the value is never shown.
-func (st *Setting) Secret() *Setting { st.secret = true; return st }
+func (st *Setting) Secret() *Setting {
+	st.secret = true
+	return st
+}
 
 // KeepEmpty says that an empty value is parsed as it is, instead of standing for the default.
-func (st *Setting) KeepEmpty() *Setting { st.keepEmpty = true; return st }
+func (st *Setting) KeepEmpty() *Setting {
+	st.keepEmpty = true
+	return st
+}
 
 // masked is shown instead of a secret.
 const masked = "*****"
@@ -90,7 +102,10 @@ func (s *Set) add(name, def, doc string, parse func(string) error) *Setting {
 
 // String registers a text.
 func (s *Set) String(p *string, name, def, doc string) *Setting {
-	return s.add(name, def, doc, func(v string) error { *p = v; return nil })
+	return s.add(name, def, doc, func(v string) error {
+		*p = v
+		return nil
+	})
 }
 
 // List registers a comma-separated list; blanks around the elements are dropped.
@@ -250,7 +265,8 @@ func CheckAdvertised(host string) error {
 		return fmt.Errorf("%w: advertisedAddress: nobody can dial %s", ErrBadSetting, host)
 	}
 	if err != nil && strings.ContainsAny(host, ":/[") {
-		return fmt.Errorf("%w: advertisedAddress: %q is not the name or IP of a host; ports have settings of their own", ErrBadSetting, host)
+		return fmt.Errorf("%w: advertisedAddress: %q is not the name or IP of a host; ports have settings of their own",
+			ErrBadSetting, host)
 	}
 	return nil
 }

@@ -51,7 +51,8 @@ func TestDefaultsAndOrderOfSources(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := target{7002, "from file", []string{"c:3"}, true, 30 * time.Second}
-	if got.port != want.port || got.name != want.name || !slices.Equal(got.list, want.list) || got.sync != want.sync || got.wait != want.wait {
+	if got.port != want.port || got.name != want.name || !slices.Equal(got.list, want.list) || got.sync != want.sync ||
+		got.wait != want.wait {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	if !slices.Equal(report.Unknown, []string{"zookeeperServers"}) {
@@ -68,7 +69,9 @@ func TestEveryFaultIsNamedAtOnce(t *testing.T) {
 	if !errors.Is(err, ErrBadSetting) {
 		t.Fatalf("got %v", err)
 	}
-	for _, name := range []string{"brokerServicePrt", "brokerServicePort", "journalSyncData", "typo", "noequals", "keepAliveIntervalSeconds"} {
+	for _, name := range []string{
+		"brokerServicePrt", "brokerServicePort", "journalSyncData", "typo", "noequals", "keepAliveIntervalSeconds",
+	} {
 		if !strings.Contains(err.Error(), name) {
 			t.Errorf("the error does not name %s: %v", name, err)
 		}
@@ -181,7 +184,9 @@ func TestForeignNames(t *testing.T) {
 		if err != nil || len(r.Unknown) != 0 || got.name != "c" {
 			t.Errorf("%+v, %v", r, err)
 		}
-		if want := []string{"authenticationEnabled", "bookkeeper_x", "maxTenants", "zookeeperServers"}; !slices.Equal(r.Unsupported, want) {
+		if want := []string{
+			"authenticationEnabled", "bookkeeper_x", "maxTenants", "zookeeperServers",
+		}; !slices.Equal(r.Unsupported, want) {
 			t.Errorf("unsupported %v", r.Unsupported)
 		}
 		if want := []string{"bookkeeper_x"}; !slices.Equal(r.Changed, want) { // the last value of a name counts
@@ -192,7 +197,8 @@ func TestForeignNames(t *testing.T) {
 	if err != nil || !slices.Equal(r.Unknown, []string{"maxTennants"}) {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if _, err = load(true, "\nmaxTennants=1\n"); !errors.Is(err, ErrBadSetting) || !strings.Contains(err.Error(), ":2: unknown name maxTennants") {
+	_, err = load(true, "\nmaxTennants=1\n")
+	if !errors.Is(err, ErrBadSetting) || !strings.Contains(err.Error(), ":2: unknown name maxTennants") {
 		t.Errorf("strict: %v", err)
 	}
 	if _, err = load(false, "authenticationEnabled=true\n"); !errors.Is(err, ErrBadSetting) {
@@ -203,7 +209,8 @@ func TestForeignNames(t *testing.T) {
 // In Pulsar's files an empty value means the default.
 func TestEmptyIsDefault(t *testing.T) {
 	var got target
-	if _, err := newSet(&got).Load(Sources{File: writeFile(t, "brokerServicePort=\nclusterName= \nkeepAliveIntervalSeconds=\n")}); err != nil {
+	_, err := newSet(&got).Load(Sources{File: writeFile(t, "brokerServicePort=\nclusterName= \nkeepAliveIntervalSeconds=\n")})
+	if err != nil {
 		t.Fatal(err)
 	}
 	if got.port != 6650 || got.name != "geminga" || got.wait != 30*time.Second {
@@ -218,17 +225,22 @@ func TestOverlay(t *testing.T) {
 		t.Fatal(err)
 	}
 	over := newSet(&b)
-	if err := over.Overlay(loaded, map[string]string{"keepAliveIntervalSeconds": "9"}); err != nil || b.wait != 9*time.Second || b.port != 1 {
+	if err := over.Overlay(loaded, map[string]string{"keepAliveIntervalSeconds": "9"}); err != nil ||
+		b.wait != 9*time.Second || b.port != 1 {
 		t.Errorf("%v, %+v", err, b)
 	}
-	if a.wait != 7*time.Second || over.Values()["keepAliveIntervalSeconds"] != "9" || !slices.Equal(over.Dynamic(), []string{"keepAliveIntervalSeconds"}) {
+	if a.wait != 7*time.Second || over.Values()["keepAliveIntervalSeconds"] != "9" ||
+		!slices.Equal(over.Dynamic(), []string{"keepAliveIntervalSeconds"}) {
 		t.Errorf("%+v, %v, %v", a, over.Values(), over.Dynamic())
 	}
 	if err := newSet(&b).Overlay(loaded, nil); err != nil || b.wait != 7*time.Second {
 		t.Errorf("what is not stored any more: %v, %+v", err, b)
 	}
-	for stored, want := range map[string]error{"brokerServicePort": ErrNotDynamic, "typo": ErrNotDynamic, "keepAliveIntervalSeconds": ErrBadSetting} {
-		if err := newSet(&b).Overlay(loaded, map[string]string{stored: "x"}); !errors.Is(err, want) || !strings.Contains(err.Error(), stored) {
+	for stored, want := range map[string]error{
+		"brokerServicePort": ErrNotDynamic, "typo": ErrNotDynamic, "keepAliveIntervalSeconds": ErrBadSetting,
+	} {
+		if err := newSet(&b).Overlay(loaded, map[string]string{stored: "x"}); !errors.Is(err, want) ||
+			!strings.Contains(err.Error(), stored) {
 			t.Errorf("%s: %v", stored, err)
 		}
 	}

@@ -24,7 +24,8 @@ func TestMeant(t *testing.T) {
 		}
 	}
 	_, err := s.Load(Sources{Sets: []string{"brokerServicePrt=1"}})
-	if !errors.Is(err, ErrBadSetting) || !strings.Contains(err.Error(), "unknown name brokerServicePrt, perhaps brokerServicePort is meant") {
+	if !errors.Is(err, ErrBadSetting) ||
+		!strings.Contains(err.Error(), "unknown name brokerServicePrt, perhaps brokerServicePort is meant") {
 		t.Errorf("%v", err)
 	}
 }

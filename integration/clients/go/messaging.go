@@ -164,7 +164,9 @@ func tableView(s *session) {
 	p := s.producer(producing{Schema: schema})
 	publish(p, message{Key: "k", Value: int64(1)})
 	publish(p, message{Key: "k", Value: int64(2)})
-	view := must(s.client.CreateTableView(pulsar.TableViewOptions{Topic: s.topic, Schema: schema, SchemaValueType: reflect.TypeFor[int64]()}))
+	view := must(s.client.CreateTableView(pulsar.TableViewOptions{
+		Topic: s.topic, Schema: schema, SchemaValueType: reflect.TypeFor[int64](),
+	}))
 	defer view.Close()
 	equal[any](view.Get("k"), int64(2))
 	publish(p, message{Key: "k", Value: int64(3)})

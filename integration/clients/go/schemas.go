@@ -22,9 +22,10 @@ type user struct {
 
 func schemaChecks() checks {
 	return checks{
-		"schema-primitive/double":              typed(pulsar.NewDoubleSchema(nil), 1.5, pulsar.NewStringSchema(nil)),
-		"schema-avro/record":                   typed(avro(nameOnly), user{Name: "Ada"}, avro(requiredAge)),
-		"schema-json/record":                   typed(pulsar.NewJSONSchema(nameOnly, nil), user{Name: "Ada"}, pulsar.NewJSONSchema(requiredAge, nil)),
+		"schema-primitive/double": typed(pulsar.NewDoubleSchema(nil), 1.5, pulsar.NewStringSchema(nil)),
+		"schema-avro/record":      typed(avro(nameOnly), user{Name: "Ada"}, avro(requiredAge)),
+		"schema-json/record": typed(pulsar.NewJSONSchema(nameOnly, nil), user{Name: "Ada"},
+			pulsar.NewJSONSchema(requiredAge, nil)),
 		"schema-protobuf/native":               protobufNative,
 		"schema-evolution/old-version-is-read": evolution,
 		"http-lookup/schema-versions":          evolution,
@@ -75,7 +76,9 @@ func perMessage(s *session) {
 
 func schemaAdmin(s *session) {
 	schemas := s.admin.Schemas()
-	ok(schemas.CreateSchemaByPayload(s.topic, utils.PostSchemaPayload{SchemaType: "AVRO", Schema: nameOnly, Properties: map[string]string{}}))
+	ok(schemas.CreateSchemaByPayload(s.topic, utils.PostSchemaPayload{
+		SchemaType: "AVRO", Schema: nameOnly, Properties: map[string]string{},
+	}))
 	equal(string(must(schemas.GetSchemaInfo(s.topic)).Schema), nameOnly)
 	s.refusesProducer(producing{Schema: avro(requiredAge)}, "IncompatibleSchema")
 	ok(schemas.DeleteSchema(s.topic))

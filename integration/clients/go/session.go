@@ -34,7 +34,8 @@ type session struct {
 
 func newSession(check string) *session {
 	url, namespace := os.Getenv("PULSAR_URL"), os.Getenv("NAMESPACE")
-	switch feature, _, _ := strings.Cut(check, "/"); feature {
+	feature, _, _ := strings.Cut(check, "/")
+	switch feature {
 	case "http-lookup":
 		url = os.Getenv("PULSAR_HTTP_URL")
 	case "deduplication":

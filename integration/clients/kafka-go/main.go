@@ -121,7 +121,9 @@ func (f *fixture) exchange(ctx context.Context, from, to int) {
 		BatchTimeout: 10 * time.Millisecond,
 	}
 	ok(errors.Join(writer.WriteMessages(ctx, messages...), writer.Close()))
-	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: f.addrs(), Dialer: &f.dialer, Topic: f.name, GroupID: f.name, MaxWait: time.Second})
+	reader := kafka.NewReader(kafka.ReaderConfig{
+		Brokers: f.addrs(), Dialer: &f.dialer, Topic: f.name, GroupID: f.name, MaxWait: time.Second,
+	})
 	for n := from; n < to; n++ {
 		m := must(reader.ReadMessage(ctx))
 		equal(fmt.Sprint(n, " at ", n), fmt.Sprint(string(m.Value), " at ", m.Offset))
@@ -155,7 +157,9 @@ func topicAdmin(ctx context.Context, f *fixture) {
 // readsAndRests checks that a reader gets these values, and then waits for more instead of fetching again and again.
 func readsAndRests(topic string, values ...string) func(context.Context, *fixture) {
 	return func(ctx context.Context, f *fixture) {
-		reader := kafka.NewReader(kafka.ReaderConfig{Brokers: f.addrs(), Topic: topic, MaxWait: time.Second, ErrorLogger: log.Default()})
+		reader := kafka.NewReader(kafka.ReaderConfig{
+			Brokers: f.addrs(), Topic: topic, MaxWait: time.Second, ErrorLogger: log.Default(),
+		})
 		for _, value := range values {
 			equal(value, string(must(reader.ReadMessage(ctx)).Value))
 		}

@@ -25,14 +25,25 @@ type fixture struct {
 
 func main() {
 	checks := map[string]func(*fixture){
-		"produce-consume/round-trip":     func(f *fixture) { f.exchange(0, 100) },
-		"groups/commit":                  func(f *fixture) { f.exchange(0, 10); f.exchange(10, 20) },
-		"idempotence/round-trip":         func(f *fixture) { f.Producer.Idempotent, f.Net.MaxOpenRequests = true, 1; f.exchange(0, 100) },
+		"produce-consume/round-trip": func(f *fixture) { f.exchange(0, 100) },
+		"groups/commit": func(f *fixture) {
+			f.exchange(0, 10)
+			f.exchange(10, 20)
+		},
+		"idempotence/round-trip": func(f *fixture) {
+			f.Producer.Idempotent, f.Net.MaxOpenRequests = true, 1
+			f.exchange(0, 100)
+		},
 		"topic-admin/create-grow-delete": topicAdmin,
 		"configs/alter":                  configs,
 	}
-	for _, codec := range []sarama.CompressionCodec{sarama.CompressionGZIP, sarama.CompressionSnappy, sarama.CompressionLZ4, sarama.CompressionZSTD} {
-		checks["compression/"+codec.String()] = func(f *fixture) { f.Producer.Compression = codec; f.exchange(0, 100) }
+	for _, codec := range []sarama.CompressionCodec{
+		sarama.CompressionGZIP, sarama.CompressionSnappy, sarama.CompressionLZ4, sarama.CompressionZSTD,
+	} {
+		checks["compression/"+codec.String()] = func(f *fixture) {
+			f.Producer.Compression = codec
+			f.exchange(0, 100)
+		}
 	}
 	if topic := os.Getenv("MARKERS_TOPIC"); topic != "" {
 		checks["two-protocols/markers"] = reads(topic, "a", "b", "c", "d")
@@ -110,7 +121,8 @@ func (m *member) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.
 			break
 		}
 		session.MarkMessage(message, "")
-		if m.next++; m.next == m.end {
+		m.next++
+		if m.next == m.end {
 			break
 		}
 	}
@@ -136,7 +148,9 @@ func configs(f *fixture) {
 	change := map[string]sarama.IncrementalAlterConfigsEntry{"retention.ms": {Value: new("3600000")}}
 	ok(admin.IncrementalAlterConfig(sarama.TopicResource, f.name, change, false))
 	until("the config", func() bool {
-		return must(admin.DescribeConfig(sarama.ConfigResource{Type: sarama.TopicResource, Name: f.name, ConfigNames: []string{"retention.ms"}}))[0].Value == "3600000"
+		return must(admin.DescribeConfig(sarama.ConfigResource{
+			Type: sarama.TopicResource, Name: f.name, ConfigNames: []string{"retention.ms"},
+		}))[0].Value == "3600000"
 	})
 }
 
@@ -169,7 +183,8 @@ func reads(topic string, values ...string) func(*fixture) {
 func pem(name string) string { return filepath.Join(os.Getenv("PULSAR_CREDENTIALS"), name+".pem") }
 
 func (f *fixture) useTLS(protocol string) {
-	f.brokers, f.Net.TLS.Enable, f.Net.TLS.Config = os.Getenv("KAFKA_"+protocol+"_BROKERS"), true, &tls.Config{RootCAs: x509.NewCertPool()}
+	f.brokers, f.Net.TLS.Enable, f.Net.TLS.Config = os.Getenv("KAFKA_"+protocol+"_BROKERS"), true,
+		&tls.Config{RootCAs: x509.NewCertPool()}
 	f.Net.TLS.Config.RootCAs.AppendCertsFromPEM(must(os.ReadFile(pem("cacert"))))
 }
 

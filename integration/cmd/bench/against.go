@@ -30,7 +30,8 @@ func against(ctx context.Context, o options) error {
 }
 
 func reportAgainst(o options, other, this []result) {
-	fmt.Printf("\n%d messages; read by %v, acks %s; median (least to most) of %d rounds\n", o.count, o.reading, o.reading.acks, o.rounds)
+	fmt.Printf("\n%d messages; read by %v, acks %s; median (least to most) of %d rounds\n", o.count, o.reading,
+		o.reading.acks, o.rounds)
 	if o.schema && !other[0].withSchema {
 		fmt.Printf("%s has no schemas: it gets the same messages, with a made-up schema version.\n", o.against)
 	}

@@ -25,7 +25,8 @@ func open(o options, addr string) (*clients, error) {
 	cl := &clients{clock: clock{time.Now()}, failed: make(chan error, 1)}
 	cl.from.Store(math.MaxInt64)
 	var err error
-	if cl.producers, err = openProducers(o, addr, cl.clock); err != nil {
+	cl.producers, err = openProducers(o, addr, cl.clock)
+	if err != nil {
 		return cl, err
 	}
 	r := o.reading

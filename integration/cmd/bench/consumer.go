@@ -108,7 +108,8 @@ func (c *consumer) message() error {
 		return err
 	}
 	c.acknowledge(ledgerAndEntry(id))
-	if c.spent++; c.spent == permits/2 {
+	c.spent++
+	if c.spent == permits/2 {
 		c.flow(permits / 2)
 		c.spent = 0
 	}
@@ -137,7 +138,8 @@ func (c *consumer) acknowledge(id []byte) {
 		c.ids = c.ids[:0]
 	}
 	c.ids = protowire.AppendBytes(protowire.AppendTag(c.ids, 3, protowire.BytesType), id)
-	if c.waiting++; c.waiting < groupSize && c.acks != acksSingle {
+	c.waiting++
+	if c.waiting < groupSize && c.acks != acksSingle {
 		return
 	}
 	c.body = appendVarint(c.body[:0], 1, 1)

@@ -81,7 +81,8 @@ func TestFlow(t *testing.T) {
 	if err := f.Parse(c.out); err != nil {
 		t.Fatal(err)
 	}
-	if err := flow.Decode(f.Body); err != nil || f.Type != pulsarpb.BaseCommand_FLOW || flow != (protocol.Flow{ConsumerID: 1, Permits: 500}) {
+	if err := flow.Decode(f.Body); err != nil || f.Type != pulsarpb.BaseCommand_FLOW ||
+		flow != (protocol.Flow{ConsumerID: 1, Permits: 500}) {
 		t.Errorf("%v %+v, %v", f.Type, flow, err)
 	}
 }

@@ -30,7 +30,8 @@ const deliveriesPerCount = 4
 
 // cost prints what deliveries cost, each row on a new cluster, and then what unacknowledged messages keep.
 func cost(ctx context.Context, o options) error {
-	fmt.Print(`| read by | acks | messages | delivered | published, thousand/s | delivered, thousand/s | to delivery, ms, p99 | brokerd CPU, s per million published | per million delivered | of that for delivery alone | allocations per delivered |
+	fmt.Print(
+		`| read by | acks | messages | delivered | published, thousand/s | delivered, thousand/s | to delivery, ms, p99 | brokerd CPU, s per million published | per million delivered | of that for delivery alone | allocations per delivered |
 |---|---|---|---|---|---|---|---|---|---|---|
 `)
 	alone := o
@@ -59,7 +60,8 @@ func costRow(by reading, r *result, publishing float64) {
 	published := perMillion(r.broker.CPU, r.published)
 	fmt.Printf("| %v | %s | %d | %d | %.0f | %.0f | %.0f | %.2f | %.2f | %.2f | %.3f |\n", by, by.acks, r.published, r.delivered,
 		r.publishRate(), r.deliveryRate(), milliseconds(r.deliveries.percentile(0.99)),
-		published, perMillion(r.broker.CPU, r.delivered), (published-publishing)*per(float64(r.published), r.delivered), per(r.mallocs, r.delivered))
+		published, perMillion(r.broker.CPU, r.delivered), (published-publishing)*per(float64(r.published), r.delivered),
+		per(r.mallocs, r.delivered))
 }
 
 // costOfUnacked prints a row for each type, of as many messages as the option says, or a row's count of them.

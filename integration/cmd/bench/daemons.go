@@ -60,7 +60,8 @@ func (d daemons) during(ctx context.Context, f func() error) (used, error) {
 func (d daemons) used(ctx context.Context) (used, error) {
 	var u used
 	var err error
-	if u.broker, err = harness.UsageOf(d.broker.PID()); err != nil {
+	u.broker, err = harness.UsageOf(d.broker.PID())
+	if err != nil {
 		return u, err
 	}
 	for _, p := range d.bookies {

@@ -86,7 +86,8 @@ func (r *result) addsUp(by reading, d daemons) error {
 		want = r.published * int64(by.subscriptions)
 	}
 	if r.delivered != want || int64(r.receipts.n) != r.published {
-		return fmt.Errorf("%d messages were published: %d receipts and %d deliveries, want %d", r.published, r.receipts.n, r.delivered, want)
+		return fmt.Errorf("%d messages were published: %d receipts and %d deliveries, want %d", r.published,
+			r.receipts.n, r.delivered, want)
 	}
 	if in, out := int64(r.messagesIn), int64(r.messagesOut); d.broker.HTTP != "" && (in != r.published || out != r.delivered) {
 		return fmt.Errorf("brokerd counts %d published and %d delivered, the clients %d and %d", in, out, r.published, r.delivered)

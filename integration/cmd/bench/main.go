@@ -45,7 +45,8 @@ func parse() options {
 	flag.StringVar(&o.bin, "bin", "../bin", "directory of the built daemons")
 	flag.StringVar(&o.against, "against", "", "directory of another build, which is measured in turn with that of -bin")
 	flag.IntVar(&o.rounds, "rounds", 5, "measurements of each build, with -against, or of each row of otlp and tls")
-	flag.DurationVar(&o.silent, "silent", 0, "with otlp: watch memory for so long under a light load, with a collector that never answers")
+	flag.DurationVar(&o.silent, "silent", 0,
+		"with otlp: watch memory for so long under a light load, with a collector that never answers")
 	flag.BoolVar(&o.schema, "schema", false, "produce and consume with an Avro schema")
 	flag.StringVar(&o.dir, "dir", "", "directory for data and logs; empty: a temporary one")
 	flag.IntVar(&o.producers, "producers", 100, "connections, one producer each")
@@ -62,7 +63,8 @@ func parse() options {
 	flag.Var(&o.brokerSets, "broker-set", "name=value for brokerd")
 	flag.Var(&o.bookieSets, "bookie-set", "name=value for bookied")
 	flag.StringVar(&o.bareServer, "bare-server", "", "serve the bare loop on this address (used by bench itself)")
-	flag.StringVar(&o.profile, "profile", "", "write profiles of the daemons during the measurement, of CPU time and of allocations, to this directory")
+	flag.StringVar(&o.profile, "profile", "",
+		"write profiles of the daemons during the measurement, of CPU time and of allocations, to this directory")
 	flag.Parse()
 	return o
 }
@@ -86,7 +88,8 @@ func run(o options, args []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	fmt.Printf("%d producers × window %d, %d bytes unbatched, schema %t; %d CPUs, shared by three bookied, brokerd and the load generator; %s\n\n",
+	fmt.Printf("%d producers × window %d, %d bytes unbatched, schema %t; %d CPUs, shared by three bookied, brokerd and the "+
+		"load generator; %s\n\n",
 		o.producers, o.window, o.size, o.schema, runtime.NumCPU(), runtime.Version())
 	switch mode := append(args, "")[0]; {
 	case o.against != "" && mode != "":

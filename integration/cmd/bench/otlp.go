@@ -59,7 +59,8 @@ func otlp(ctx context.Context, o options) error {
 		}
 	}
 	fmt.Printf("%d messages; read by %v; median (least to most) of %d rounds\n\n", o.count, o.reading, o.rounds)
-	fmt.Println("| OTLP | brokerd CPU, s per million | three bookied | allocations of brokerd per 1000 | thousand messages/s | traces received, % |")
+	fmt.Println("| OTLP | brokerd CPU, s per million | three bookied | allocations of brokerd per 1000 | thousand messages/s | " +
+		"traces received, % |")
 	fmt.Println("|---|---|---|---|---|---|")
 	for _, row := range rows {
 		fmt.Print("| ", row.name)
@@ -74,7 +75,10 @@ func otlp(ctx context.Context, o options) error {
 // measureExporting also counts the publish spans that arrived: spans that are dropped cost less.
 func measureExporting(ctx context.Context, o options, collector *otlptest.Receiver) (r result, traces int, err error) {
 	err = withCluster(ctx, o, func(addr string, d daemons) error {
-		collector.Update(func(got *otlptest.Received) { got.Spans = nil; clear(got.Metrics) })
+		collector.Update(func(got *otlptest.Received) {
+			got.Spans = nil
+			clear(got.Metrics)
+		})
 		if r, err = load(ctx, o, addr, d); err != nil {
 			return err
 		}

@@ -61,7 +61,8 @@ func (p *producer) create(o options) error {
 	if err != nil {
 		return err
 	}
-	if p.schemaVersion, err = o.schemaVersionOf(&p.c.frame); err != nil {
+	p.schemaVersion, err = o.schemaVersionOf(&p.c.frame)
+	if err != nil {
 		return err
 	}
 	version := p.schemaVersion
@@ -122,7 +123,8 @@ func (p *producer) receive(n, end int) (int, error) {
 	now := p.clock.now()
 	for {
 		p.receipts.record(now - p.sentAt[n%p.window])
-		if n++; n == end || p.c.drained() {
+		n++
+		if n == end || p.c.drained() {
 			return n, nil
 		}
 		if err := p.receipt(n); err != nil {

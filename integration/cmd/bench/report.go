@@ -31,10 +31,13 @@ func report(o options, bare, real result) {
 	row("throughput", "thousand messages/s", bare.publishRate(), real.publishRate())
 	row("publish to receipt, median", "ms", milliseconds(bare.receipts.percentile(0.5)), milliseconds(real.receipts.percentile(0.5)))
 	row("publish to receipt, p99", "ms", milliseconds(bare.receipts.percentile(0.99)), milliseconds(real.receipts.percentile(0.99)))
-	row("CPU of brokerd", "s per million messages", perMillion(bare.broker.CPU, bare.published), perMillion(real.broker.CPU, real.published))
+	row("CPU of brokerd", "s per million messages", perMillion(bare.broker.CPU, bare.published),
+		perMillion(real.broker.CPU, real.published))
 	row("CPU of the three bookied", "s per million messages", 0, perMillion(real.bookies.CPU, real.published))
-	row("CPU of the load generator", "s per million messages", perMillion(bare.loadCPU, bare.published), perMillion(real.loadCPU, real.published))
-	row("written to disk, all replicas", "bytes per byte of payload", 0, per(float64(real.bookies.Written), real.published*int64(o.size)))
+	row("CPU of the load generator", "s per million messages", perMillion(bare.loadCPU, bare.published),
+		perMillion(real.loadCPU, real.published))
+	row("written to disk, all replicas", "bytes per byte of payload",
+		0, per(float64(real.bookies.Written), real.published*int64(o.size)))
 	row("heap allocations of brokerd", "per message", 0, per(real.mallocs, real.published))
 	row("heap bytes of brokerd", "per message", 0, per(real.allocatedBytes, real.published))
 	if real.delivered == 0 {

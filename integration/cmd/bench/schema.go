@@ -15,7 +15,9 @@ func (o *options) avroSchema() *pulsarpb.Schema {
 	if !o.schema {
 		return nil
 	}
-	return &pulsarpb.Schema{Name: proto.String("bench"), Type: pulsarpb.Schema_Avro.Enum(), SchemaData: []byte(check.AvroSchema(o.size))}
+	return &pulsarpb.Schema{
+		Name: proto.String("bench"), Type: pulsarpb.Schema_Avro.Enum(), SchemaData: []byte(check.AvroSchema(o.size)),
+	}
 }
 
 // schemaVersionOf reads the version in a PRODUCER_SUCCESS; nil if there is none.

@@ -86,7 +86,8 @@ func watchMemory(ctx context.Context, o options, name, addr string, d daemons) (
 		if err := p.Term(time.Minute); err != nil {
 			return "", err
 		}
-		fmt.Fprintf(&rows, "| %s | %s |%s %d | %.1f s |\n", name, p.Name, cells[i], strings.Count(p.Tail(math.MaxInt), "OTLP"), time.Since(began).Seconds())
+		fmt.Fprintf(&rows, "| %s | %s |%s %d | %.1f s |\n", name, p.Name, cells[i], strings.Count(p.Tail(math.MaxInt), "OTLP"),
+			time.Since(began).Seconds())
 	}
 	return rows.String(), nil
 }

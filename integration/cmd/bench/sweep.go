@@ -46,6 +46,7 @@ func sweepHeader(setting string) {
 
 func sweepRow(value int, r *result) {
 	fmt.Printf("| %d | %.0f | %.0f | %.0f | %.0f | %.0f | %.2f | %.3f | %.2f |\n", value, r.publishRate(), r.deliveryRate(),
-		milliseconds(r.receipts.percentile(0.5)), milliseconds(r.receipts.percentile(0.99)), milliseconds(r.deliveries.percentile(0.99)),
+		milliseconds(r.receipts.percentile(0.5)), milliseconds(r.receipts.percentile(0.99)),
+		milliseconds(r.deliveries.percentile(0.99)),
 		perMillion(r.broker.CPU, r.published), per(r.mallocs, r.published), perMillion(r.loadCPU, r.published))
 }

@@ -44,7 +44,8 @@ type message struct {
 // newTemplate makes a frame with a payload of size bytes, at least stampSize. schemaVersion may be nil.
 func newTemplate(producer uint64, size int, schemaVersion []byte) (*template, error) {
 	section, err := entryformat.AppendSection(nil, &pulsarpb.MessageMetadata{
-		ProducerName: proto.String("bench"), SequenceId: proto.Uint64(0), PublishTime: proto.Uint64(1), PartitionKey: proto.String(noKey),
+		ProducerName: proto.String("bench"), SequenceId: proto.Uint64(0), PublishTime: proto.Uint64(1),
+		PartitionKey:  proto.String(noKey),
 		SchemaVersion: schemaVersion,
 	}, make([]byte, size))
 	if err != nil {

@@ -42,7 +42,8 @@ func TestTemplate(t *testing.T) {
 		for _, c := range meta.PartitionKey {
 			key = 10*key + int(c-'0')
 		}
-		if got := (message{int(send.SequenceID) - firstSequence, key, stamp}); got != want || send.ProducerID != 7 || len(section.Body) != 16 {
+		got := message{int(send.SequenceID) - firstSequence, key, stamp}
+		if got != want || send.ProducerID != 7 || len(section.Body) != 16 {
 			t.Errorf("got %+v, producer %d, %d bytes; want %+v", got, send.ProducerID, len(section.Body), want)
 		}
 	}

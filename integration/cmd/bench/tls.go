@@ -36,7 +36,8 @@ func tlsCost(ctx context.Context, o options) error {
 		}
 	}
 	fmt.Printf("%d messages; read by %v; median (least to most) of %d rounds\n\n", o.count, o.reading, o.rounds)
-	fmt.Println("| clients | brokerd CPU, s per million | allocations of brokerd per 1000 | thousand messages/s |\n" + strings.Repeat("|---", 4) + "|")
+	fmt.Println("| clients | brokerd CPU, s per million | allocations of brokerd per 1000 | thousand messages/s |\n" +
+		strings.Repeat("|---", 4) + "|")
 	for i, name := range []string{"plain", "TLS"} {
 		fmt.Printf("| %s | %s | %s | %s |\n", name, spread(rows[i][0]), spread(rows[i][1]), spread(rows[i][2]))
 	}

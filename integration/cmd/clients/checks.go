@@ -34,7 +34,8 @@ var featureNames = []string{
 	"idempotence", "groups", "cooperative-groups", "static-members", "consumer-protocol", "topic-admin", "group-admin", "configs",
 	"two-protocols",
 	"tls", "authentication", "authorization", "sasl-plain", "sasl-oauthbearer",
-	"kafka-topics", "kafka-configs", "kafka-consumer-groups", "kafka-transactions", "console-tools", "streams", "connect", "mirror-maker",
+	"kafka-topics", "kafka-configs", "kafka-consumer-groups", "kafka-transactions", "console-tools", "streams",
+	"connect", "mirror-maker",
 	"pulsar-admin", "pulsar-client", "proxy", "websocket-proxy",
 	ownSuite, wholeRun,
 }

@@ -10,9 +10,12 @@ import (
 
 // scripted returns options for one client whose test is a shell script. No server is started or dialed.
 func scripted(t *testing.T, script string) *options {
-	o := &options{dir: t.TempDir(), work: t.TempDir(), on: "cluster", url: "unused", httpURL: "unused", parallel: 1, timeout: time.Minute}
+	o := &options{
+		dir: t.TempDir(), work: t.TempDir(), on: "cluster", url: "unused", httpURL: "unused", parallel: 1, timeout: time.Minute,
+	}
 	os.Mkdir(filepath.Join(o.dir, "shell"), 0o755)
-	if err := os.WriteFile(filepath.Join(o.dir, "shell", "run"), []byte("#!/bin/sh\n[ $1 = test ] || exit 0\n"+script), 0o755); err != nil {
+	err := os.WriteFile(filepath.Join(o.dir, "shell", "run"), []byte("#!/bin/sh\n[ $1 = test ] || exit 0\n"+script), 0o755)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return o
@@ -56,7 +59,9 @@ func TestTableShowsTheWorstOfBothServers(t *testing.T) {
 	got := table([]client{java, rust}, []result{
 		{java, judge("PASS chunks/a\nFAIL seek/id: port 1234\nPASS reader/a\nSKIP reader/b: no compaction", nil)},
 		{java, judge("PASS chunks/a\nPASS seek/id\nPASS reader/a\nPASS reader/b", nil)},
-		{rust, judge("SKIP chunks/a: not in the client\nSKIP seek/b: not in the client\nPASS suite/x::a\nSKIP suite/x::b: no TLS", nil)},
+		{
+			rust, judge("SKIP chunks/a: not in the client\nSKIP seek/b: not in the client\nPASS suite/x::a\nSKIP suite/x::b: no TLS", nil),
+		},
 	})
 	for _, want := range []string{
 		"| feature | Java 4 | Rust |\n|---|---|---|\n| chunks | works | no (1) |\n| reader | partly (2) | – |\n" +

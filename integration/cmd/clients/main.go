@@ -1,5 +1,5 @@
-// Command clients runs the programs in ../clients, one for each language of Pulsar's and Kafka's clients, against a fresh standalone
-// and a fresh cluster, or against a server that runs already. It prints a table of features and clients.
+// Command clients runs the programs in ../clients, one for each language of Pulsar's and Kafka's clients, against a fresh
+// standalone and a fresh cluster, or against a server that runs already. It prints a table of features and clients.
 // ../clients/README.md says what a program is given and what it prints.
 package main
 
@@ -35,12 +35,14 @@ func main() {
 	o := &options{}
 	flag.StringVar(&o.bin, "bin", "../bin", "directory of the built daemons")
 	flag.StringVar(&o.dir, "dir", "clients", "directory with a folder for each language")
-	flag.StringVar(&o.clients, "clients", "", "comma-separated LANGUAGE or LANGUAGE@VERSION, or kafka for all of Kafka's; empty: all")
+	flag.StringVar(&o.clients, "clients", "",
+		"comma-separated LANGUAGE or LANGUAGE@VERSION, or kafka for all of Kafka's; empty: all")
 	flag.StringVar(&o.on, "on", "standalone,cluster", "servers to start, comma-separated: standalone, cluster")
 	flag.StringVar(&o.url, "url", "", "pulsar:// URL of a running server to use instead; needs -http-url")
 	flag.StringVar(&o.httpURL, "http-url", "", "http:// URL of that server")
 	flag.StringVar(&o.kafkaBrokers, "kafka-brokers", "", "host:port of a running server to use instead, for Kafka's clients")
-	flag.StringVar(&o.work, "work", "", "directory for builds and logs, kept between runs; empty: geminga-clients in the user's cache directory")
+	flag.StringVar(&o.work, "work", "",
+		"directory for builds and logs, kept between runs; empty: geminga-clients in the user's cache directory")
 	flag.StringVar(&o.doc, "doc", "", "file whose table of results is rewritten")
 	flag.StringVar(&o.kafkaDoc, "kafka-doc", "", "the same for Kafka's clients")
 	flag.IntVar(&o.parallel, "parallel", 3, "runs at a time, each in a network namespace of its own")
@@ -113,7 +115,8 @@ func (o *options) resolveDirs() (err error) {
 		}
 		o.work = filepath.Join(cache, "geminga-clients")
 	}
-	if o.work, err = filepath.Abs(o.work); err != nil {
+	o.work, err = filepath.Abs(o.work)
+	if err != nil {
 		return err
 	}
 	o.dir, err = filepath.Abs(o.dir)

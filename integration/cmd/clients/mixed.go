@@ -17,8 +17,8 @@ import (
 	"geminga/integration/internal/harness"
 )
 
-// The topics that every client of Kafka's reads in its checks of "two-protocols". A real Kafka has nothing like their logs. Each has one
-// partition and three replicas, which is more than there are brokers.
+// The topics that every client of Kafka's reads in its checks of "two-protocols". A real Kafka has nothing like their logs. Each
+// has one partition and three replicas, which is more than there are brokers.
 const (
 	// markersTopic has the values a, b, c and d from Pulsar's producer. Two markers of transactions follow b, and one follows d.
 	markersTopic = "pulsar-markers"
@@ -30,7 +30,8 @@ const (
 func makeMixedTopics(ctx context.Context, servers *harness.Cluster, httpURL string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(servers.KafkaBrokers("PLAINTEXT"), ",")...), kgo.TransactionalID(compactedTopic))
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(servers.KafkaBrokers("PLAINTEXT"), ",")...),
+		kgo.TransactionalID(compactedTopic))
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +91,9 @@ func writeAndCompact(ctx context.Context, client *kgo.Client, httpURL string) er
 		return err
 	}
 	for _, value := range []string{"1", "2"} {
-		if err := client.ProduceSync(ctx, &kgo.Record{Topic: compactedTopic, Key: []byte("k"), Value: []byte(value)}).FirstErr(); err != nil {
+		if err := client.ProduceSync(ctx, &kgo.Record{
+			Topic: compactedTopic, Key: []byte("k"), Value: []byte(value),
+		}).FirstErr(); err != nil {
 			return err
 		}
 	}

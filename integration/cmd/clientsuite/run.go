@@ -32,7 +32,8 @@ func (o *options) runList(ctx context.Context, on, path string) (result, error) 
 		return r, err
 	}
 	var creds *harness.Credentials
-	if dir := filepath.Join(o.source(), "integration-tests"); l.authenticated {
+	dir := filepath.Join(o.source(), "integration-tests")
+	if l.authenticated {
 		creds = &harness.Credentials{Certs: dir + "/certs", TokenKey: dir + "/tokens/secret.key", Passwords: dir + "/conf/.htpasswd"}
 	}
 	servers, err := harness.StartWithCredentials(ctx, on, harness.Options{

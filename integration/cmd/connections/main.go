@@ -200,7 +200,8 @@ func (r *rig) measureStorm(ctx context.Context) error {
 		}
 		clients += s.Clients
 	}
-	fmt.Printf("%d connections lost at once, each with a producer and a consumer: all back and published in %.1f s, %d producers and consumers\n",
+	fmt.Printf("%d connections lost at once, each with a producer and a consumer: all back and published in %.1f s, %d "+
+		"producers and consumers\n",
 		r.storm, took.Seconds(), clients)
 	if clients != 2*r.storm {
 		return fmt.Errorf("%d producers and consumers, want %d", clients, 2*r.storm)
@@ -235,7 +236,8 @@ func (r *rig) open(n int, attach func(int, *torture.Client) error) ([]*torture.C
 	return conns, errors.Join(errs...)
 }
 
-// join tries a TLS connection up to five times, as clients do: on a busy machine the last of thousands miss the broker's time limit.
+// join tries a TLS connection up to five times, as clients do: on a busy machine the last of thousands miss the broker's time
+// limit.
 func (r *rig) join(i int, repeated *atomic.Int64) (*torture.Client, error) {
 	for try := 1; ; try++ {
 		c, err := torture.JoinTLS(r.port.Addr, fmt.Sprintf("127.0.0.%d", 1+i%r.sources), r.port.Client)

@@ -25,7 +25,8 @@ func (o *options) burst(ctx context.Context) error {
 			results[adaptive] = append(results[adaptive], r)
 		}
 	}
-	fmt.Printf("\nA burst of %d messages after a quiet time; the median of %d rounds, with the least and the greatest\n", results[true][0].Messages, o.rounds)
+	fmt.Printf("\nA burst of %d messages after a quiet time; the median of %d rounds, with the least and the greatest\n",
+		results[true][0].Messages, o.rounds)
 	w := table("adaptiveProcessorsEnabled\tall delivered, ms\tfirst tenth confirmed within, ms\tend to end p99, ms\tCPU, ms")
 	for _, adaptive := range []bool{true, false} {
 		cell := func(of func(*load.Result) float64) string {
@@ -37,7 +38,9 @@ func (o *options) burst(ctx context.Context) error {
 			return fmt.Sprintf("%.0f (%.0f to %.0f)", s.Median, s.Least, s.Most)
 		}
 		fmt.Fprintf(w, "%t\t%s\t%s\t%s\t%s\n", adaptive, cell(func(r *load.Result) float64 { return 1000 * r.Seconds }),
-			cell(func(r *load.Result) float64 { return r.Publish.At(10) }), cell(func(r *load.Result) float64 { return r.EndToEnd.At(99) }),
+			cell(func(r *load.Result) float64 {
+				return r.Publish.At(10)
+			}), cell(func(r *load.Result) float64 { return r.EndToEnd.At(99) }),
 			cell(func(r *load.Result) float64 { return 1000 * r.CPU }))
 	}
 	return w.Flush()

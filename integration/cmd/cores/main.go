@@ -78,7 +78,9 @@ func (o *options) start(ctx context.Context, sets ...string) (*target.Server, *s
 
 // drive calls measuring between the warm-up and the measurement, which waits for it.
 func drive(ctx context.Context, server *target.Server, s *scenario.Scenario, measuring func()) (load.Result, error) {
-	r := load.Run(ctx, load.Options{Scenario: s, Session: pulsar.Driver{}.Session(server.Address, s), Servers: server.Meter, Measuring: measuring})
+	r := load.Run(ctx, load.Options{
+		Scenario: s, Session: pulsar.Driver{}.Session(server.Address, s), Servers: server.Meter, Measuring: measuring,
+	})
 	if r.Invalid != "" {
 		return r, errors.New(r.Invalid)
 	}

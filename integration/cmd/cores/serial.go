@@ -40,8 +40,10 @@ func (o *options) profile(ctx context.Context) error {
 		return err
 	}
 	lockSeconds := max(1, o.seconds/4)
-	server, s, err := o.start(ctx, fmt.Sprint("env.GOMAXPROCS=", o.processors), "broker.pprofEnabled=true", "bookie.pprofEnabled=true",
-		"topics=128", "producers=128", "consumers=8", "type=Shared", "maxMiB=4096", fmt.Sprint("duration=", seconds(o.seconds+lockSeconds+2)))
+	server, s, err := o.start(ctx, fmt.Sprint("env.GOMAXPROCS=", o.processors), "broker.pprofEnabled=true",
+		"bookie.pprofEnabled=true",
+		"topics=128", "producers=128", "consumers=8", "type=Shared", "maxMiB=4096", fmt.Sprint("duration=",
+			seconds(o.seconds+lockSeconds+2)))
 	if err != nil {
 		return err
 	}
@@ -61,7 +63,8 @@ func (o *options) profile(ctx context.Context) error {
 	}
 	daemons := server.Daemons.All()
 	fmt.Printf("%.0f messages/s while the CPU was profiled. The profiles are in %s.\n", busy.messages/float64(o.seconds), o.out)
-	return errors.Join(o.printStages(daemons, busy), o.printWaits(daemons, waiting, "mutex"), o.printWaits(daemons, waiting, "block"))
+	return errors.Join(o.printStages(daemons, busy), o.printWaits(daemons, waiting, "mutex"),
+		o.printWaits(daemons, waiting, "block"))
 }
 
 func (o *options) file(p *harness.Proc, kind string) string {

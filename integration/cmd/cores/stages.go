@@ -52,7 +52,8 @@ func shortName(function string) string {
 	return strings.NewReplacer("(*", "", ")", "").Replace(function[strings.LastIndexByte(function, '/')+1:])
 }
 
-// samplesIn counts CPU samples by role and goroutine. A profile does not say which goroutine ran, but a trace that is taken with it does.
+// samplesIn counts CPU samples by role and goroutine. A profile does not say which goroutine ran, but a trace that is taken with
+// it does.
 func samplesIn(r io.Reader) (map[string]map[trace.GoID]int, error) {
 	events, err := trace.NewReader(bufio.NewReader(r))
 	if err != nil {
@@ -113,7 +114,8 @@ func (o *options) printStages(daemons []*harness.Proc, c capture) error {
 		fmt.Printf("%s: %.2f µs of CPU time a message\n", p.Name, 1e6*c.cpu[p.Name].Seconds()/c.messages)
 	}
 	slices.SortFunc(stages, func(a, b stage) int { return cmp.Or(cmp.Compare(b.busiest, a.busiest), cmp.Compare(a.role, b.role)) })
-	fmt.Println("\nGoroutines by role, each in the daemon where it is busiest; the rate is that at which one of them would fill a core")
+	fmt.Println(
+		"\nGoroutines by role, each in the daemon where it is busiest; the rate is that at which one of them would fill a core")
 	w, shown := table("role\tdaemon\tgoroutines\tµs a message: all\tthe busiest\tits samples\tallows messages/s"), map[string]bool{}
 	for _, s := range stages {
 		if !shown[s.role] && len(shown) < 16 {

@@ -21,7 +21,8 @@ func TestRolesAndWaits(t *testing.T) {
 	if _, _, counts := placeOf([]string{"runtime.selectgo", "a/b.run"}); counts {
 		t.Error("waiting for work counts")
 	}
-	if how, function, _ := placeOf([]string{"sync.(*Mutex).Unlock", "a/b.(*T).put", "a/b.run"}); how != "sync.Mutex.Unlock" || function != "b.T.put" {
+	how, function, _ := placeOf([]string{"sync.(*Mutex).Unlock", "a/b.(*T).put", "a/b.run"})
+	if how != "sync.Mutex.Unlock" || function != "b.T.put" {
 		t.Error(how, function)
 	}
 }

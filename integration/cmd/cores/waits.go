@@ -62,7 +62,8 @@ func (o *options) printWaits(daemons []*harness.Proc, c capture, kind string) er
 	w := table("function\tin\tdaemon\twaits per million messages\tµs of waiting a message")
 	places := slices.SortedFunc(maps.Keys(all), func(a, b place) int { return cmp.Compare(all[b].nanoseconds, all[a].nanoseconds) })
 	for _, at := range places[:min(len(places), 10)] {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%.3f\n", at.function, at.how, at.daemon, 1e6*float64(all[at].count)/c.messages, float64(all[at].nanoseconds)/1e3/c.messages)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%.3f\n", at.function, at.how, at.daemon, 1e6*float64(all[at].count)/c.messages,
+			float64(all[at].nanoseconds)/1e3/c.messages)
 	}
 	return w.Flush()
 }

@@ -32,9 +32,11 @@ type options struct {
 func parse(args []string, help io.Writer) (*options, error) {
 	o, f := &options{}, flag.NewFlagSet("perf", flag.ContinueOnError)
 	f.StringVar(&o.bin, "bin", "bin", "`directory` of the build to measure")
-	f.Var(&o.against, "against", "a further `target`, repeatable: a build's directory, KEY=VALUE or protocol=kafka for this build, or\n"+
-		"{pulsar,kafka,nats}://HOST:PORT[,name=TEXT][,admin=URL][,pid=N,N][,cluster=3+3][,warm=1m]")
-	f.StringVar(&o.peers, "peers", "", "fetch, start and measure these `servers` too: all, or some of pulsar,kafka,kafka-unsynced,jetstream")
+	f.Var(&o.against, "against",
+		"a further `target`, repeatable: a build's directory, KEY=VALUE or protocol=kafka for this build, or\n"+
+			"{pulsar,kafka,nats}://HOST:PORT[,name=TEXT][,admin=URL][,pid=N,N][,cluster=3+3][,warm=1m]")
+	f.StringVar(&o.peers, "peers",
+		"", "fetch, start and measure these `servers` too: all, or some of pulsar,kafka,kafka-unsynced,jetstream")
 	f.Func("warm", "`time` of load before a peer's first run (default 1m for Pulsar, 30s for Kafka)", func(text string) error {
 		d, err := time.ParseDuration(text)
 		o.warm = &d

@@ -30,7 +30,8 @@ func pin(mode string) (host.CPUs, string, error) {
 	if err != nil {
 		return nil, "", fmt.Errorf("cannot pin (try --pin off): %w", err)
 	}
-	return daemons, fmt.Sprintf("Pinned: the generator has processors %v, the daemons that it starts %v.", host.CPUsOf(os.Getpid()), daemons), nil
+	return daemons, fmt.Sprintf("Pinned: the generator has processors %v, the daemons that it starts %v.",
+		host.CPUsOf(os.Getpid()), daemons), nil
 }
 
 // collectSeldom keeps the generator's collections out of most latencies, for as long as the ballast is alive.

@@ -51,12 +51,14 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if s.Data, err = os.MkdirTemp(o.data, "geminga-perf-"); err != nil {
+	s.Data, err = os.MkdirTemp(o.data, "geminga-perf-")
+	if err != nil {
 		return fmt.Errorf("--data: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(s.Data) }()
 	s.Text, s.Report = out, report.Report{Command: commandLine(args), Machine: host.Describe(s.Data), Generator: clientVersions()}
-	if s.CPUs, s.Report.Pinning, err = pin(o.pin); err != nil {
+	s.CPUs, s.Report.Pinning, err = pin(o.pin)
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%s. %s\n", s.Report.Machine, s.Report.Pinning)
@@ -70,8 +72,11 @@ func (o *options) series() (*perf.Series, error) {
 		return nil, err
 	}
 	s := &perf.Series{
-		Scenarios: scenarios, Out: o.out, Cache: o.bin, Within: o.within, Profile: o.profile, Disk: o.disk, Progress: progress(os.Stderr),
-		Drivers: map[string]driver.Driver{"pulsar": pulsar.Driver{}, "kafka": kafka.Driver{}, "kafka-unsynced": kafka.Driver{Unsynced: true}, "nats": jetstream.Driver{}},
+		Scenarios: scenarios, Out: o.out, Cache: o.bin, Within: o.within, Profile: o.profile, Disk: o.disk,
+		Progress: progress(os.Stderr),
+		Drivers: map[string]driver.Driver{
+			"pulsar": pulsar.Driver{}, "kafka": kafka.Driver{}, "kafka-unsynced": kafka.Driver{Unsynced: true}, "nats": jetstream.Driver{},
+		},
 	}
 	ours, err := target.Parse("name=Geminga", o.bin)
 	if err != nil {

@@ -22,7 +22,8 @@ var bin = flag.String("bin", "../../../bin", "directory of the built daemons")
 
 func perfWith(t *testing.T, out, args string) error {
 	data := t.TempDir()
-	err := run(t.Context(), append([]string{"--bin", *bin, "--out", out, "--data", data, "--disk=false", "--pin=off"}, strings.Fields(args)...), io.Discard)
+	err := run(t.Context(), append([]string{"--bin", *bin, "--out", out, "--data", data, "--disk=false", "--pin=off"},
+		strings.Fields(args)...), io.Discard)
 	if left, _ := os.ReadDir(data); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
@@ -36,8 +37,9 @@ func TestBuildBesideAnAddress(t *testing.T) {
 	}
 	defer peer.Stop()
 	out, address := t.TempDir(), " --against "+peer.Address.URL
-	err = perfWith(t, out, "steady-250 --rounds 1 --profile --set producers=4 --set consumers=2 --set warmup=100ms --set duration=400ms"+
-		address+",warm=0s,admin="+peer.Address.Admin+address+",name=three,cluster=3+3 --against broker.numIOThreads=many")
+	err = perfWith(t, out,
+		"steady-250 --rounds 1 --profile --set producers=4 --set consumers=2 --set warmup=100ms --set duration=400ms"+
+			address+",warm=0s,admin="+peer.Address.Admin+address+",name=three,cluster=3+3 --against broker.numIOThreads=many")
 	if err == nil || !strings.Contains(err.Error(), "numIOThreads=many, round 1: it did not start") {
 		t.Fatal(err)
 	}
@@ -51,7 +53,8 @@ func TestBuildBesideAnAddress(t *testing.T) {
 	}
 	for _, target := range s.Targets[:2] {
 		got := target.Runs[0]
-		if len(target.Runs) != 1 || got.Messages+got.Unsent != 100 || got.Entries != got.Messages || got.Check.Delivered < got.Messages ||
+		if len(target.Runs) != 1 || got.Messages+got.Unsent != 100 || got.Entries != got.Messages ||
+			got.Check.Delivered < got.Messages ||
 			got.CPU <= 0 || got.GeneratorCPU <= 0 || got.EndToEnd.At(50) <= 0 {
 			t.Errorf("%+v", target)
 		}
@@ -68,7 +71,8 @@ func TestBuildBesideAnAddress(t *testing.T) {
 
 func TestBuildByKafkasProtocol(t *testing.T) {
 	out := t.TempDir()
-	err := perfWith(t, out, "steady-250 --rounds 1 --set producers=2 --set consumers=2 --set warmup=100ms --set duration=200ms --against protocol=kafka")
+	err := perfWith(t, out, "steady-250 --rounds 1 --set producers=2 --set consumers=2 --set warmup=100ms --set duration=200ms "+
+		"--against protocol=kafka")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,21 +80,26 @@ func TestBuildByKafkasProtocol(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := r.Sections[0].Targets[1]; !got.KafkaBuild || got.Name != "Geminga, Kafka's protocol" || got.Runs[0].Messages+got.Runs[0].Unsent != 50 {
+	got := r.Sections[0].Targets[1]
+	if !got.KafkaBuild || got.Name != "Geminga, Kafka's protocol" || got.Runs[0].Messages+got.Runs[0].Unsent != 50 {
 		t.Errorf("%+v", got)
 	}
 }
 
 func TestABrokenPeerDoesNotEndTheSeries(t *testing.T) {
-	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
 	defer peer.Close()
 	out := t.TempDir()
-	failure := perfWith(t, out, "wait-receipt --rounds 1 --set warmup=0s --set duration=100ms --against pulsar://"+peer.Listener.Addr().String()+",admin="+peer.URL)
+	failure := perfWith(t, out, "wait-receipt --rounds 1 --set warmup=0s --set duration=100ms --against pulsar://"+
+		peer.Listener.Addr().String()+",admin="+peer.URL)
 	r, err := report.Read(out + "/report.json")
 	if err != nil || failure == nil {
 		t.Fatal(failure, err)
 	}
-	if notes := strings.Join(r.Sections[0].Targets[1].Notes, ""); !r.Complete || len(r.Invalid()) != 1 || !strings.Contains(notes, "warm-up failed") {
+	notes := strings.Join(r.Sections[0].Targets[1].Notes, "")
+	if !r.Complete || len(r.Invalid()) != 1 || !strings.Contains(notes, "warm-up failed") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -102,12 +111,14 @@ func TestAPeerThatCannotBeFetchedDoesNotEndTheSeries(t *testing.T) {
 	if err := os.Symlink(built, daemons+"/brokerd"); err != nil {
 		t.Fatal(err)
 	}
-	failure := perfWith(t, out, "wait-receipt --rounds 1 --set warmup=0s --set duration=100ms --peers kafka,jetstream --within 1h --bin "+daemons)
+	failure := perfWith(t, out,
+		"wait-receipt --rounds 1 --set warmup=0s --set duration=100ms --peers kafka,jetstream --within 1h --bin "+daemons)
 	r, err := report.Read(out + "/report.json")
 	if err != nil || failure == nil {
 		t.Fatal(failure, err)
 	}
-	if invalid := r.Invalid(); !r.Complete || len(invalid) != 2 || !strings.Contains(invalid[0], "Kafka, round 1: it did not start") {
+	invalid := r.Invalid()
+	if !r.Complete || len(invalid) != 2 || !strings.Contains(invalid[0], "Kafka, round 1: it did not start") {
 		t.Errorf("%+v", r)
 	}
 	if ours := r.Sections[0].Targets[0].Runs[0]; ours.Events[host.Syncs] == 0 || ours.Events[host.Sends] > 0 && ours.Floor <= 0 {

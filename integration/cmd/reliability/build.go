@@ -44,7 +44,8 @@ func buildWithClocks(ctx context.Context, source, dir string) error {
 	files := map[string]string{}
 	for _, daemon := range []string{"bookied", "brokerd"} {
 		for _, name := range []string{"clock.go", "clock_amd64.s"} {
-			files[filepath.Join(source, "cmd", daemon, "overlay_"+name)] = filepath.Join(source, "integration/cmd/reliability/testdata", name)
+			files[filepath.Join(source, "cmd", daemon, "overlay_"+name)] = filepath.Join(source,
+				"integration/cmd/reliability/testdata", name)
 		}
 	}
 	overlay := filepath.Join(dir, "overlay.json")
@@ -61,7 +62,8 @@ func buildOlder(ctx context.Context, source, from, dir string) (string, error) {
 	}
 	log.Printf("building %s", from)
 	archive := filepath.Join(dir, "source.tar")
-	if err := execute(exec.CommandContext(ctx, "git", "-C", source, "archive", "-o", archive, "--end-of-options", from)); err != nil {
+	if err := execute(exec.CommandContext(ctx, "git", "-C", source, "archive", "-o", archive,
+		"--end-of-options", from)); err != nil {
 		return "", err
 	}
 	if err := execute(exec.CommandContext(ctx, "tar", "-C", dir, "-xf", archive)); err != nil {

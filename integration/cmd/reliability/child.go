@@ -37,7 +37,8 @@ func runCluster(j *job, events *json.Encoder, v *verdict) error {
 	if err := c.start(); err != nil {
 		return err
 	}
-	if c.load, err = startLoad(c); err != nil {
+	c.load, err = startLoad(c)
+	if err != nil {
 		return err
 	}
 	errs := []error{c.runRounds(events)}

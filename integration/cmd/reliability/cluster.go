@@ -126,7 +126,8 @@ func (c *cluster) prepareBookie(m *machine, dir string) (err error) {
 	c.Bookies = append(c.Bookies, m.Proc)
 	s := c.job.scenario()
 	if s.disks {
-		if m.disk, err = newDisk(dir); err != nil {
+		m.disk, err = newDisk(dir)
+		if err != nil {
 			return err
 		}
 		dir = filepath.Join(m.disk.files.dir, "bookie")
@@ -141,7 +142,8 @@ func (c *cluster) prepareBookie(m *machine, dir string) (err error) {
 	for _, b := range c.bookies {
 		members = append(members, fmt.Sprintf("%s=%s:3181", b.Name, b.addr))
 	}
-	return execute(exec.Command(m.Args[m.binary], "init", "--data", dir, "--id", m.Name, "--cluster-id", "faults", "--members", strings.Join(members, ",")))
+	return execute(exec.Command(m.Args[m.binary], "init", "--data", dir, "--id", m.Name, "--cluster-id", "faults", "--members",
+		strings.Join(members, ",")))
 }
 
 func (c *cluster) note(format string, args ...any) {

@@ -33,7 +33,9 @@ func newDisk(dir string) (*disk, error) {
 
 // cutPower drops what was not synced, and mounts the rest. The device goes first, so that nothing reaches it any more.
 func (d *disk) cutPower() error {
-	for _, step := range []func() error{d.device.abort, d.files.abort, d.files.unmount, d.device.unmount, d.device.mount, d.files.mount} {
+	for _, step := range []func() error{
+		d.device.abort, d.files.abort, d.files.unmount, d.device.unmount, d.device.mount, d.files.mount,
+	} {
 		if err := step(); err != nil {
 			return fmt.Errorf("power cut of %s: %w", d.files.dir, err)
 		}
@@ -53,7 +55,8 @@ func (v volume) create(size string) error {
 
 // mount turns off ext4's periodic commit and its flush at a rename: both would cover up a missing sync.
 func (v volume) mount() error {
-	return execute(exec.Command("mount", "-t", "ext4", "-o", "loop,commit=600,noauto_da_alloc,noinit_itable,errors=remount-ro", v.image, v.dir))
+	return execute(exec.Command("mount", "-t", "ext4", "-o",
+		"loop,commit=600,noauto_da_alloc,noinit_itable,errors=remount-ro", v.image, v.dir))
 }
 
 // unmount waits for the loop device above it, which lets go of its file in the background.

@@ -88,11 +88,13 @@ func runJobs(ctx context.Context, o options, jobs []*job, dir string) {
 		running.Go(func() {
 			defer func() { <-slots }()
 			began := time.Now()
-			if j.err = errors.Join(j.run(ctx), j.judge()); j.err != nil {
+			j.err = errors.Join(j.run(ctx), j.judge())
+			if j.err != nil {
 				log.Printf("%s FAILED: %v", j.Name, j.err)
 				return
 			}
-			log.Printf("%s passed in %.0f s, %.1f s of CPU (cluster %d of %d)", j.Name, time.Since(began).Seconds(), j.cpu.Seconds(), i+1, len(jobs))
+			log.Printf("%s passed in %.0f s, %.1f s of CPU (cluster %d of %d)", j.Name, time.Since(began).Seconds(),
+				j.cpu.Seconds(), i+1, len(jobs))
 			if !o.Keep {
 				j.err = os.RemoveAll(j.Dir)
 			}
@@ -138,7 +140,8 @@ func (j *job) collect(events io.Reader, heard func()) {
 		if decoder.Decode(&e) != nil {
 			return
 		}
-		if j.verdict = e.Verdict; e.Round != nil {
+		j.verdict = e.Verdict
+		if e.Round != nil {
 			j.done = append(j.done, *e.Round)
 			log.Printf("%s %d/%d: %s: gap %.2f s", j.Name, len(j.done), j.Rounds, e.Round.What, e.Round.Gap.Seconds())
 		}

@@ -50,7 +50,8 @@ func startKafkaLoad(c *cluster, pulsarsTopic string) (_ *kafkaLoad, err error) {
 	l := &kafkaLoad{patience: c.job.Options.Patience}
 	l.mu.next = map[string]int64{kafkaTopic: 0, pulsarsTopic: 0}
 	seeds := kgo.SeedBrokers(strings.Split(addresses(c.brokers, 9092), ",")...)
-	if l.producer, err = kgo.NewClient(seeds, kgo.MetadataMinAge(100*time.Millisecond)); err != nil {
+	l.producer, err = kgo.NewClient(seeds, kgo.MetadataMinAge(100*time.Millisecond))
+	if err != nil {
 		return nil, err
 	}
 	if err := retry(l.patience, func(ctx context.Context) error {
@@ -81,11 +82,13 @@ func (l *kafkaLoad) fault(format string, args ...any) {
 
 func (l *kafkaLoad) produce(ctx context.Context) {
 	for n := int64(0); ctx.Err() == nil; n++ {
-		l.producer.Produce(context.Background(), &kgo.Record{Topic: kafkaTopic, Value: fmt.Append(nil, n)}, func(r *kgo.Record, err error) {
-			if l.receipts.Add(1); err != nil || r.Offset != n {
-				l.fault("Kafka's record %d got the offset %d and the error %v", n, r.Offset, err)
-			}
-		})
+		l.producer.Produce(context.Background(), &kgo.Record{Topic: kafkaTopic, Value: fmt.Append(nil, n)},
+			func(r *kgo.Record, err error) {
+				l.receipts.Add(1)
+				if err != nil || r.Offset != n {
+					l.fault("Kafka's record %d got the offset %d and the error %v", n, r.Offset, err)
+				}
+			})
 		time.Sleep(10 * time.Millisecond)
 	}
 }

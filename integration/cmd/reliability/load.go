@@ -52,7 +52,8 @@ func startLoad(c *cluster) (_ *load, err error) {
 		o.KeepAliveInterval, o.ConnectionTimeout, o.OperationTimeout = 2*time.Second, time.Second, 5*time.Second
 		l.pace = 250 * time.Millisecond
 	}
-	if l.client, err = pulsar.NewClient(o); err != nil {
+	l.client, err = pulsar.NewClient(o)
+	if err != nil {
 		return nil, err
 	}
 	l.topics = []*topic{
@@ -121,9 +122,11 @@ func (l *load) hurry(d time.Duration) {
 func (l *load) consume(ctx context.Context, t *topic, done func() bool) {
 	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 		consumer, err := l.client.Subscribe(pulsar.ConsumerOptions{
-			Topic: t.log.Topic, SubscriptionName: "checked", Type: t.kind, SubscriptionInitialPosition: pulsar.SubscriptionPositionEarliest,
-			AckWithResponse: true, EnableBatchIndexAcknowledgment: true, AckGroupingOptions: &pulsar.AckGroupingOptions{MaxSize: 1},
-			BackOffPolicyFunc: l.backoff(new(atomic.Int64)),
+			Topic: t.log.Topic, SubscriptionName: "checked", Type: t.kind,
+			SubscriptionInitialPosition: pulsar.SubscriptionPositionEarliest,
+			AckWithResponse:             true, EnableBatchIndexAcknowledgment: true,
+			AckGroupingOptions: &pulsar.AckGroupingOptions{MaxSize: 1},
+			BackOffPolicyFunc:  l.backoff(new(atomic.Int64)),
 		})
 		if err != nil {
 			continue // the client has logged it, and progress fails if it lasts
@@ -134,7 +137,8 @@ func (l *load) consume(ctx context.Context, t *topic, done func() bool) {
 				break
 			}
 		}
-		if consumer.Close(); done() {
+		consumer.Close()
+		if done() {
 			return
 		}
 	}
@@ -196,7 +200,10 @@ func (l *load) longestGap() (r round) {
 func (l *load) check(v *verdict) error {
 	l.stop()
 	stopped := make(chan struct{})
-	go func() { l.running.Wait(); close(stopped) }()
+	go func() {
+		l.running.Wait()
+		close(stopped)
+	}()
 	select {
 	case <-stopped:
 	case <-time.After(l.patience):

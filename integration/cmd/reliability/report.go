@@ -43,20 +43,23 @@ func report(o options, jobs []*job, took time.Duration) error {
 			errs = append(errs, fmt.Errorf("FAILED, logs in %s: %w", j.Dir, j.err))
 		}
 	}
-	fmt.Println("\n| scenario | rounds | failed clusters | receipts | acks | lost | duplicated | reordered | skipped | returned | gap in s: p50, p99, longest |")
+	fmt.Println("\n| scenario | rounds | failed clusters | receipts | acks | lost | duplicated | reordered | skipped | returned | " +
+		"gap in s: p50, p99, longest |")
 	fmt.Println("|---|---|---|---|---|---|---|---|---|---|---|")
 	for i, r := range rows {
 		if r.planned == 0 {
 			continue
 		}
 		t := r.Tally
-		fmt.Printf("| %s | %d of %d | %d | %d | %d | %d | %d | %d | %d | %d | %s |\n", scenarioTable[i].name, len(r.gaps), r.planned, r.failed,
+		fmt.Printf("| %s | %d of %d | %d | %d | %d | %d | %d | %d | %d | %d | %s |\n", scenarioTable[i].name,
+			len(r.gaps), r.planned, r.failed,
 			r.Receipts, r.Acks, t.Lost, t.Duplicated, t.Reordered, t.Skipped, t.Returned, percentiles(r.gaps))
 		if scenarioTable[i].campaign == "failover" {
 			fmt.Printf("\nOf the gap, the client slept between attempts for %s s.\n", percentiles(r.backoffs))
 		}
 	}
-	fmt.Printf("\nSeed %d, %d clusters at a time, %v, %v of CPU time.\n", o.Seed, min(o.Clusters, len(jobs)), took.Round(time.Second), cpu.Round(time.Second))
+	fmt.Printf("\nSeed %d, %d clusters at a time, %v, %v of CPU time.\n", o.Seed, min(o.Clusters, len(jobs)),
+		took.Round(time.Second), cpu.Round(time.Second))
 	return errors.Join(errs...)
 }
 

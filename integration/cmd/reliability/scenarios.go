@@ -38,7 +38,11 @@ var scenarioTable = []scenario{
 	{campaign: "faults", name: "kill-one", rounds: 1000, perCluster: 50, run: killOne},
 	{campaign: "failover", name: "kill-owner", rounds: 50, perCluster: 17, run: killOwner},
 	{campaign: "upgrade", name: "bookies-first", rounds: 6, perCluster: 6, run: upgrade},
-	{campaign: "upgrade", name: "brokers-first", rounds: 6, perCluster: 6, run: func(c *cluster, n int) error { return upgrade(c, n+3) }},
+	{
+		campaign: "upgrade", name: "brokers-first", rounds: 6, perCluster: 6, run: func(c *cluster, n int) error {
+			return upgrade(c, n+3)
+		},
+	},
 }
 
 func (c *cluster) hurry() { c.load.hurry(c.upTo(20 * time.Millisecond)) }
@@ -48,7 +52,8 @@ func killOne(c *cluster, n int) error {
 	m := pick(c, c.all)
 	c.note("kill %v", m)
 	c.hurry()
-	if kill(m); n%2 == 1 {
+	kill(m)
+	if n%2 == 1 {
 		return nil
 	}
 	return c.load.progress()
@@ -125,7 +130,9 @@ func jump(c *cluster, n int) error {
 		return err
 	}
 	m := pick(c, []*machine{r.owner, r.owner, r.leader, r.metadata})
-	offset := pick(c, []time.Duration{time.Minute, time.Hour, 24 * time.Hour, 365 * 24 * time.Hour}) * pick(c, []time.Duration{-1, 1})
+	offset := pick(c, []time.Duration{
+		time.Minute, time.Hour, 24 * time.Hour, 365 * 24 * time.Hour,
+	}) * pick(c, []time.Duration{-1, 1})
 	c.note("clock of %v off by %v", m, offset)
 	c.hurry()
 	if err := m.setClock(offset); err != nil {

@@ -159,7 +159,9 @@ func (f *filler) read(ctx context.Context, t *target, at ledger.EntryID) ([]ledg
 		err     error
 	}
 	done := make(chan answer, 1)
-	f.client.Read(t.ref, at, t.acked, ledger.Limits{Entries: 1, Bytes: 1}, func(e []ledger.Entry, err error) { done <- answer{e, err} })
+	f.client.Read(t.ref, at, t.acked, ledger.Limits{Entries: 1, Bytes: 1}, func(e []ledger.Entry, err error) {
+		done <- answer{e, err}
+	})
 	select {
 	case a := <-done:
 		return a.entries, a.err

@@ -30,7 +30,8 @@ type result struct {
 }
 
 const header = "| MiB | entries | commands | ready, s | CPU, s | read, MiB | allocated, MiB | RSS, MiB | all led, s | " +
-	"settled: CPU, s | read, MiB | allocated, MiB | peak RSS, MiB | heap, MiB | before the kill: RSS, MiB | heap, MiB | snapshots, KiB | index, KiB | summaries, KiB |\n" +
+	"settled: CPU, s | read, MiB | allocated, MiB | peak RSS, MiB | heap, MiB | before the kill: RSS, MiB | heap, MiB | " +
+	"snapshots, KiB | index, KiB | summaries, KiB |\n" +
 	"|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|"
 
 func (r *result) print(mib int64, o *options, dir string) {
@@ -40,7 +41,8 @@ func (r *result) print(mib int64, o *options, dir string) {
 	fmt.Printf("| %d | %d | %d | %.2f | %.2f | %d | %.0f | %d | %.2f | %.2f | %d | %.0f | %d | %.0f | %d | %.0f | %d | %d | %d |\n",
 		mib, entries, entries/int64(o.batch), r.ready.after.Seconds(), r.ready.cpu.Seconds(), r.ready.read/m, r.ready.allocated/m,
 		r.ready.rss/m, r.led.after.Seconds(), r.settled.cpu.Seconds(), r.settled.read/m, r.settled.allocated/m, r.settled.peak/m,
-		r.settled.heap/m, r.running.rss/m, r.running.heap/m, sizes(bookie, ".snap")>>10, sizes(bookie, ".idx")>>10, sizes(bookie, ".sum")>>10)
+		r.settled.heap/m, r.running.rss/m, r.running.heap/m, sizes(bookie, ".snap")>>10, sizes(bookie, ".idx")>>10,
+		sizes(bookie, ".sum")>>10)
 }
 
 // sizes adds up the files with a suffix.
@@ -57,7 +59,8 @@ func sizes(dir, suffix string) (n int64) {
 // restart kills all bookies at once and starts them again.
 func restart(ctx context.Context, c *harness.Cluster, client *bookieclient.Client, o *options) (r result, err error) {
 	first, began := c.Bookies[0], time.Now()
-	if r.running, err = look(ctx, first, began); err != nil {
+	r.running, err = look(ctx, first, began)
+	if err != nil {
 		return r, err
 	}
 	c.Kill()
@@ -70,13 +73,15 @@ func restart(ctx context.Context, c *harness.Cluster, client *bookieclient.Clien
 	if err := c.WaitReady(ctx); err != nil {
 		return r, err
 	}
-	if r.ready, err = look(ctx, first, began); err != nil {
+	r.ready, err = look(ctx, first, began)
+	if err != nil {
 		return r, err
 	}
 	if err := allLed(ctx, client, o.groups*o.bookies); err != nil {
 		return r, err
 	}
-	if r.led, err = look(ctx, first, began); err != nil {
+	r.led, err = look(ctx, first, began)
+	if err != nil {
 		return r, err
 	}
 	select {
@@ -118,13 +123,16 @@ func look(ctx context.Context, p *harness.Proc, began time.Time) (sample, error)
 		return s, err
 	}
 	s.cpu = u.CPU
-	if s.read, err = procValue(p.PID(), "io", "rchar:"); err != nil {
+	s.read, err = procValue(p.PID(), "io", "rchar:")
+	if err != nil {
 		return s, err
 	}
-	if s.rss, err = procValue(p.PID(), "status", "VmRSS:"); err != nil {
+	s.rss, err = procValue(p.PID(), "status", "VmRSS:")
+	if err != nil {
 		return s, err
 	}
-	if s.peak, err = procValue(p.PID(), "status", "VmHWM:"); err != nil {
+	s.peak, err = procValue(p.PID(), "status", "VmHWM:")
+	if err != nil {
 		return s, err
 	}
 	m, err := torture.Watch{HTTP: p.HTTP}.Metrics(ctx)

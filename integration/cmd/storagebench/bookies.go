@@ -66,7 +66,8 @@ func startBookies(ctx context.Context, dir string, n int, recycled bool) (b *boo
 			}
 		}
 		b.opts = append(b.opts, bookie.Options{
-			DataDir: data, FS: b.fs, Listener: listeners[i], ListenAddress: m.Address, LedgerGroupsPerBookie: (n + replicas - 1) / replicas,
+			DataDir: data, FS: b.fs, Listener: listeners[i], ListenAddress: m.Address,
+			LedgerGroupsPerBookie: (n + replicas - 1) / replicas,
 		})
 		b.all = append(b.all, nil)
 		if err := b.restart(ctx, i); err != nil {
@@ -131,7 +132,8 @@ func (b *bookies) applied(i int) uint64 {
 
 func (b *bookies) await(ctx context.Context, n int) error {
 	for {
-		if b.find(); len(b.groups) >= n {
+		b.find()
+		if len(b.groups) >= n {
 			return nil
 		}
 		select {

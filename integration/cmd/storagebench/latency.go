@@ -13,7 +13,8 @@ import (
 // measureLatency appends one entry after the other, each alone, and after each of them writes and syncs as many bytes in
 // the bare file: what is beside one another in a row met the disk at the same time.
 func measureLatency(ctx context.Context, o options, d *disk.File) error {
-	fmt.Print("\n| one append at a time | append, ms, p50 | p99 | bare fdatasync, ms, p50 | p99 | append ÷ 2 × fdatasync, p50 | p99 |\n" +
+	fmt.Print("\n| one append at a time | append, ms, p50 | p99 | bare fdatasync, ms, p50 | p99 | append ÷ 2 × " +
+		"fdatasync, p50 | p99 |\n" +
 		"|---|---|---|---|---|---|---|\n")
 	return withBookies(ctx, filepath.Join(o.dir, "latency"), 1, func(b *bookies) error {
 		r := &rig{engine: b}
@@ -52,7 +53,8 @@ func (r *rig) latency(ctx context.Context, d *disk.File, s shape, during time.Du
 	}
 	ms := func(all []time.Duration, p float64) float64 { return percentile(all, p).Seconds() * 1e3 }
 	a50, a99, s50, s99 := ms(appends, 0.5), ms(appends, 0.99), ms(syncs, 0.5), ms(syncs, 0.99)
-	fmt.Printf("| %s, %d of them, %.1f writes each on three replicas | %.2f | %.2f | %.2f | %.2f | %.2f | %.2f |\n", human(s.size), len(appends),
+	fmt.Printf("| %s, %d of them, %.1f writes each on three replicas | %.2f | %.2f | %.2f | %.2f | %.2f | %.2f |\n",
+		human(s.size), len(appends),
 		float64(r.look().minus(batch).writes)/float64(len(appends)), a50, a99, s50, s99, a50/2/s50, a99/2/s99)
 	return nil
 }

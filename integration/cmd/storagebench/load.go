@@ -76,7 +76,8 @@ type rig struct {
 // newFeeder makes a ledger in group i.
 func (r *rig) newFeeder(ctx context.Context, i int, s shape) (*feeder, error) {
 	f := &feeder{
-		shape: s, id: ledger.ID(r.ids.Add(1)), credit: make(chan struct{}, s.window), entries: &atomic.Int64{}, failed: make(chan error, 1),
+		shape: s, id: ledger.ID(r.ids.Add(1)), credit: make(chan struct{}, s.window), entries: &atomic.Int64{},
+		failed: make(chan error, 1),
 	}
 	var body []byte
 	payload := make([]byte, s.size)
@@ -224,7 +225,8 @@ func measure(e engine, feeders []*feeder, during time.Duration) result {
 	time.Sleep(during)
 	n := float64(entries() - before)
 	return result{
-		entries: n, bytes: n * float64(feeders[0].shape.size), elapsed: time.Since(start), cpu: cpuTime() - cpu, log: e.look().minus(log),
+		entries: n, bytes: n * float64(feeders[0].shape.size), elapsed: time.Since(start), cpu: cpuTime() - cpu,
+		log: e.look().minus(log),
 	}
 }
 

@@ -58,7 +58,8 @@ func main() {
 	flag.IntVar(&o.window, "window", 2<<20, "unanswered bytes of a group")
 	flag.StringVar(&o.parts, "parts", "append,latency,read,memory", "what to measure")
 	flag.StringVar(&o.engines, "engines", "bookies,journal,raft-wal,raft-boltdb", "who appends; the bookies always")
-	flag.BoolVar(&o.recycled, "recycled", false, "the bookies' journals begin with four files each that were written before, as where ledgers are deleted while others grow: enough for the first figure of each number of groups")
+	flag.BoolVar(&o.recycled, "recycled", false, "the bookies' journals begin with four files each that were written before, as "+
+		"where ledgers are deleted while others grow: enough for the first figure of each number of groups")
 	flag.StringVar(&o.profile, "profile", "", "write a CPU profile of everything to this file")
 	flag.DurationVar(&o.limit, "limit", 8*time.Minute, "time for all of it")
 	flag.Parse()
@@ -87,7 +88,8 @@ func run(o options) (err error) {
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, o.limit)
 	defer cancel()
-	if o.dir, err = os.MkdirTemp(o.dir, "geminga-storage-"); err != nil {
+	o.dir, err = os.MkdirTemp(o.dir, "geminga-storage-")
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()

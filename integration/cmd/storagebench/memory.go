@@ -123,7 +123,8 @@ func (r *rig) createLedgers(ctx context.Context, n int) error {
 	done := make(chan error, 1)
 	left := n
 	c, err := r.attach(ctx, 0, func(k int, err error) {
-		if left -= k; left == 0 || err != nil {
+		left -= k
+		if left == 0 || err != nil {
 			select {
 			case done <- err:
 			default:

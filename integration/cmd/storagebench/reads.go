@@ -147,7 +147,8 @@ func (r *rig) catchUp(ctx context.Context, b *bookies) error {
 			return fmt.Errorf("a follower does not catch up: %w", ctx.Err())
 		}
 	}
-	fmt.Printf("\nA follower that missed %d proposals of 1 KiB got them by the log at %.0f a second, %.2f s after its restart, which took %.2f s.\n",
+	fmt.Printf("\nA follower that missed %d proposals of 1 KiB got them by the log at %.0f a second, %.2f s after its restart, "+
+		"which took %.2f s.\n",
 		missed, float64(missed)/max(last.Sub(first).Seconds(), 1e-3), first.Sub(start).Seconds(), opened.Seconds())
 	return nil
 }

@@ -33,7 +33,8 @@ type kafkaWorker struct {
 }
 
 func (s kafkaServer) connect(name string, topics []string) (worker, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(string(s)), kgo.TransactionalID(name), kgo.ProducerLinger(0), kgo.MetadataMinAge(100*time.Millisecond),
+	client, err := kgo.NewClient(kgo.SeedBrokers(string(s)), kgo.TransactionalID(name), kgo.ProducerLinger(0),
+		kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ConcurrentTransactionsBackoff(time.Millisecond))
 	return &kafkaWorker{client, topics}, err
 }

@@ -55,7 +55,8 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := o.run(ctx)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "transactions:", err)
 		os.Exit(1)
 	}
@@ -72,7 +73,8 @@ func (o *options) run(ctx context.Context) error {
 		}
 		defer stop()
 	}
-	fmt.Println("| protocol | at a time | transactions/s | commit p50 | commit p99 | transaction p50 | transaction p99 |\n|---|--:|--:|--:|--:|--:|--:|")
+	fmt.Println("| protocol | at a time | transactions/s | commit p50 | commit p99 | transaction p50 | transaction p99 " +
+		"|\n|---|--:|--:|--:|--:|--:|--:|")
 	for _, server := range []struct {
 		name, address string
 		protocol
@@ -89,7 +91,8 @@ func (o *options) run(ctx context.Context) error {
 			if err != nil {
 				return fmt.Errorf("%s, %d at a time: %w", server.name, workers, err)
 			}
-			fmt.Printf("| %s | %d | %.0f | %s | %s |\n", server.name, workers, float64(len(r.commits))/o.duration.Seconds(), percentiles(r.commits), percentiles(r.whole))
+			fmt.Printf("| %s | %d | %.0f | %s | %s |\n", server.name, workers, float64(len(r.commits))/o.duration.Seconds(),
+				percentiles(r.commits), percentiles(r.whole))
 		}
 	}
 	return nil
@@ -101,14 +104,18 @@ func (o *options) startStandalone(ctx context.Context) (stop func(), err error) 
 		return nil, err
 	}
 	var servers *harness.Cluster
-	if o.kafka, err = harness.FreeAddr(); err == nil {
+	o.kafka, err = harness.FreeAddr()
+	if err == nil {
 		sets := []string{"transactionCoordinatorEnabled=true", "kafkaListeners=PLAINTEXT://" + o.kafka}
 		servers, err = harness.NewOfKind("standalone", harness.Options{Bin: o.bin, Dir: dir, BrokerSets: sets})
 	}
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	o.url, stop = servers.ServiceURL(), func() { servers.Kill(); _ = os.RemoveAll(dir) }
+	o.url, stop = servers.ServiceURL(), func() {
+		servers.Kill()
+		_ = os.RemoveAll(dir)
+	}
 	if err = servers.Start(ctx); err != nil {
 		stop()
 	}
@@ -135,7 +142,8 @@ func (o *options) measure(ctx context.Context, server protocol, workers int) (al
 	}
 	clients := make([]worker, workers)
 	for i := range clients {
-		if clients[i], err = server.connect(fmt.Sprint(run, "-", i), topics); err != nil {
+		clients[i], err = server.connect(fmt.Sprint(run, "-", i), topics)
+		if err != nil {
 			return all, err
 		}
 		defer clients[i].close()

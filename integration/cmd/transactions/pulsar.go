@@ -59,13 +59,16 @@ func (s pulsarServer) connect(_ string, topics []string) (worker, error) {
 }
 
 func (w *pulsarWorker) write(ctx context.Context, payload []byte, each int) (err error) {
-	if w.transaction, err = w.client.NewTransaction(time.Minute); err != nil {
+	w.transaction, err = w.client.NewTransaction(time.Minute)
+	if err != nil {
 		return err
 	}
 	results := make(chan error, each*len(w.producers))
 	for _, p := range w.producers {
 		for range each {
-			p.SendAsync(ctx, &pulsar.ProducerMessage{Payload: payload, Transaction: w.transaction}, func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) { results <- err })
+			p.SendAsync(ctx, &pulsar.ProducerMessage{
+				Payload: payload, Transaction: w.transaction,
+			}, func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) { results <- err })
 		}
 	}
 	for range cap(results) {

@@ -71,7 +71,8 @@ func TestOlderData(t *testing.T) {
 func settingsFor(from, kafkaAddress string) []string {
 	sets := []string{"brokerDeduplicationEnabled=true"}
 	if exists(filepath.Join(from, "kafka.json")) {
-		sets = append(sets, "kafkaListeners=PLAINTEXT://"+kafkaAddress, "kafkaOffsetsRetentionMinutes=52560000", "transactionCoordinatorEnabled=true")
+		sets = append(sets, "kafkaListeners=PLAINTEXT://"+kafkaAddress, "kafkaOffsetsRetentionMinutes=52560000",
+			"transactionCoordinatorEnabled=true")
 	}
 	return sets
 }
@@ -150,7 +151,8 @@ func digest(ctx context.Context, t *testing.T, client pulsar.Client, topic strin
 		check(t, err)
 		id := m.ID()
 		fmt.Fprintf(sum, "%d %d %d %s %d %s %v %v\n",
-			id.LedgerID(), id.EntryID(), id.BatchIdx(), m.ProducerName(), m.PublishTime().UnixMilli(), m.Key(), m.Properties(), m.Payload())
+			id.LedgerID(), id.EntryID(), id.BatchIdx(), m.ProducerName(), m.PublishTime().UnixMilli(), m.Key(),
+			m.Properties(), m.Payload())
 	}
 	return fmt.Sprintf("%d messages, %x", n, sum.Sum(nil))
 }
@@ -159,7 +161,9 @@ const endMark = "published after the upgrade"
 
 func backlog(ctx context.Context, t *testing.T, client pulsar.Client, name string) (payloads []string) {
 	at := strings.LastIndexByte(name, '/')
-	consumer, err := client.Subscribe(pulsar.ConsumerOptions{Topic: name[:at], SubscriptionName: name[at+1:], EnableBatchIndexAcknowledgment: true})
+	consumer, err := client.Subscribe(pulsar.ConsumerOptions{
+		Topic: name[:at], SubscriptionName: name[at+1:], EnableBatchIndexAcknowledgment: true,
+	})
 	check(t, err)
 	defer consumer.Close()
 	for {
@@ -177,7 +181,9 @@ func TestNewerDataIsRefused(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	dir := t.TempDir()
-	c, err := harness.NewCluster(harness.Options{Bin: *binDir, Dir: dir, Bookies: 1, Brokers: 1, BookieSets: []string{"journalMaxSizeMB=4"}})
+	c, err := harness.NewCluster(harness.Options{
+		Bin: *binDir, Dir: dir, Bookies: 1, Brokers: 1, BookieSets: []string{"journalMaxSizeMB=4"},
+	})
 	check(t, err)
 	defer c.Kill()
 	check(t, c.Start(ctx))

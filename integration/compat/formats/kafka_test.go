@@ -74,7 +74,8 @@ func ownConfigs(ctx context.Context, t *testing.T, admin *kadm.Client, topic str
 
 // committedRecords writes a record, and returns those before it.
 func committedRecords(ctx context.Context, t *testing.T, address, topic string, partition int32) (all []any) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
 	check(t, err)
 	defer client.Close()
@@ -86,7 +87,9 @@ func committedRecords(ctx context.Context, t *testing.T, address, topic string, 
 			if string(r.Key) == endMark {
 				return all
 			}
-			all = append(all, []any{float64(r.Offset), float64(r.Timestamp.UnixMilli()), inPython(r.Key), inPython(r.Value), headersInPython(r.Headers)})
+			all = append(all, []any{
+				float64(r.Offset), float64(r.Timestamp.UnixMilli()), inPython(r.Key), inPython(r.Value), headersInPython(r.Headers),
+			})
 		}
 	}
 }

@@ -58,7 +58,9 @@ func getAdmin(ctx context.Context, t *testing.T, p *harness.Proc, path string, i
 }
 
 func keysAndPayloads(ctx context.Context, t *testing.T, client pulsar.Client, topic string, compacted bool) (pairs []any) {
-	reader, err := client.CreateReader(pulsar.ReaderOptions{Topic: topic, StartMessageID: pulsar.EarliestMessageID(), ReadCompacted: compacted})
+	reader, err := client.CreateReader(pulsar.ReaderOptions{
+		Topic: topic, StartMessageID: pulsar.EarliestMessageID(), ReadCompacted: compacted,
+	})
 	check(t, err)
 	defer reader.Close()
 	for reader.HasNext() {

@@ -21,7 +21,8 @@ func (s *session) subscribing() {
 	s.consumer(topic, "compacted", "Shared", "read_compacted:true").hears("SUBSCRIBE: compacted on a shared one")
 	s.consumer(topic, "reader", "Exclusive", fromEarliest).hears("SUBSCRIBE: not durable, from the start")
 
-	c := s.consumer(topic, "one", "Exclusive", `initialPosition:Earliest subscription_properties:{key:"team" value:"sales"}`).await("SUCCESS")
+	c := s.consumer(topic, "one", "Exclusive",
+		`initialPosition:Earliest subscription_properties:{key:"team" value:"sales"}`).await("SUCCESS")
 	s.consumer(topic, "one", "Exclusive", "").hears("SUBSCRIBE: a second exclusive")
 	s.consumer(topic, "one", "Shared", "").hears("SUBSCRIBE: of another type")
 	c.ask("CONSUMER_STATS", "consumer_id:1").hears("CONSUMER_STATS")
@@ -101,5 +102,6 @@ func (s *session) consumerEpochs() {
 			c.tell("REDELIVER_UNACKNOWLEDGED_MESSAGES", "consumer_id:1 "+v.is).hears("consumer_epoch, " + subType + ": " + v.what)
 		}
 	}
-	s.consumer(topic, "zero", "Exclusive", "initialPosition:Earliest consumer_epoch:0").await("SUCCESS").flow(10).hears("consumer_epoch: zero")
+	s.consumer(topic, "zero", "Exclusive", "initialPosition:Earliest consumer_epoch:0").await("SUCCESS").flow(10).hears(
+		"consumer_epoch: zero")
 }

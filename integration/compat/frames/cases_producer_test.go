@@ -41,7 +41,8 @@ func (s *session) sequenceIDs() {
 	p.send(4, "hello").hears("SEND: to a partition")
 	c.hears("MESSAGE: of a partition")
 	c.ask("GET_LAST_MESSAGE_ID", "consumer_id:1").hears("GET_LAST_MESSAGE_ID: of a partition")
-	p.write("SEND", "producer_id:1 sequence_id:5 highest_sequence_id:9", s.message(5, "hello", 0)).hears("SEND: with a highest sequence id")
+	p.write("SEND", "producer_id:1 sequence_id:5 highest_sequence_id:9", s.message(5, "hello", 0)).hears(
+		"SEND: with a highest sequence id")
 	p.ask("CLOSE_PRODUCER", "producer_id:1").hears("CLOSE_PRODUCER")
 	s.producer(topic, named).hears("PRODUCER: a name that comes back, without deduplication")
 }

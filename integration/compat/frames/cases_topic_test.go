@@ -21,7 +21,8 @@ func (s *session) lookups() {
 		s.connect().ask("LOOKUP", "topic:%q", v.is).hears("LOOKUP: " + v.what)
 	}
 	s.connect().ask("LOOKUP", "topic:%q", prefix+"new-by-lookup").hears("LOOKUP: not there yet")
-	s.connect().ask("LOOKUP", `topic:%q advertised_listener_name:"nowhere"`, prefix+"plain").hears("LOOKUP: a listener that nobody has")
+	s.connect().ask("LOOKUP", `topic:%q advertised_listener_name:"nowhere"`,
+		prefix+"plain").hears("LOOKUP: a listener that nobody has")
 	s.connect().ask("PARTITIONED_METADATA", `topic:"persistent://pulsar/system/transaction_coordinator_assign"`).
 		hears("PARTITIONED_METADATA: the transaction coordinator's topic")
 	s.connect().ask("PARTITIONED_METADATA", "topic:%q metadata_auto_creation_enabled:false", prefix+"nothing").

@@ -72,9 +72,11 @@ func (c *conn) listen() {
 func decode(raw []byte) frame {
 	f := frame{BaseCommand: new(pulsarpb.BaseCommand)}
 	end := 8 + int(binary.BigEndian.Uint32(raw[4:]))
-	if f.err = proto.Unmarshal(raw[8:end], f.BaseCommand); f.err == nil && end < len(raw) {
+	f.err = proto.Unmarshal(raw[8:end], f.BaseCommand)
+	if f.err == nil && end < len(raw) {
 		var section entryformat.Section
-		if f.err = section.Parse(raw[end:]); f.err == nil {
+		f.err = section.Parse(raw[end:])
+		if f.err == nil {
 			f.body, f.err = section.Body, section.Verify()
 		}
 	}

@@ -69,7 +69,8 @@ func (c *conn) untilPong(want []string) (frames []frame) {
 		if !ok {
 			break
 		}
-		if frames = append(frames, f); !slices.Contains(want, c.render(f)) {
+		frames = append(frames, f)
+		if !slices.Contains(want, c.render(f)) {
 			break
 		}
 	}

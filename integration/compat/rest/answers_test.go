@@ -79,15 +79,19 @@ func askAll(t *testing.T, c *harness.Cluster) {
 		}
 		status, header, body := ask(ctx, t, c.Brokers[asked%len(c.Brokers)], s.Request, s.Send)
 		found := s.differences(status, header, body)
-		if asked++; len(found) == 0 {
+		asked++
+		if len(found) == 0 {
 			same++
 		}
 		for _, what := range found {
 			what = strings.TrimSpace(s.Request+" "+s.Note) + ": " + what
 			if i := slices.IndexFunc(accepted, func(d difference) bool { return d.pattern.MatchString(what) }); i >= 0 {
 				accepted[i].seen = true
-			} else if t.Error(what); status >= 400 {
-				t.Logf("%s", body)
+			} else {
+				t.Error(what)
+				if status >= 400 {
+					t.Logf("%s", body)
+				}
 			}
 		}
 	}
@@ -117,7 +121,8 @@ func connect(ctx context.Context, t *testing.T, c *harness.Cluster) (disconnect 
 		check(t, err)
 	}
 	consumer, err := client.Subscribe(pulsar.ConsumerOptions{
-		Topic: orders.Topic(), SubscriptionName: "jobs", Type: pulsar.Shared, Name: "clerk", ReceiverQueueSize: 5, AckWithResponse: true,
+		Topic: orders.Topic(), SubscriptionName: "jobs", Type: pulsar.Shared, Name: "clerk", ReceiverQueueSize: 5,
+		AckWithResponse: true,
 	})
 	check(t, err)
 	for range 3 {

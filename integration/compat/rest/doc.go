@@ -5,5 +5,6 @@
 //	testdata/differences.txt      where Geminga answers otherwise, and why; docs/reference/compatibility.md must give each reason
 //
 // Status, headers, fields and values are compared. Further fields of Geminga's are no difference. Of an error only the
-// status is recorded, and Geminga must give a reason. Of what depends on the clock, the client or the storage, only the type counts.
+// status is recorded, and Geminga must give a reason. Of what depends on the clock, the client or the storage, only the type
+// counts.
 package rest

@@ -33,12 +33,14 @@ func startBroker(t *testing.T) broker {
 	b := broker{"pulsar://" + *record, *recordHTTP, fmt.Sprint("public/sockets-", time.Now().UnixMilli())}
 	if *record == "" {
 		p, url, err := harness.NewStandalone(harness.Options{Bin: *binDir, Dir: t.TempDir(), BrokerSets: []string{
-			"allowAutoNamespaceCreation=false", "ledgerStallTimeoutMillis=60000", // or a slow write starts a new ledger, and entry ids begin again
+			// or a slow write starts a new ledger, and entry ids begin again
+			"allowAutoNamespaceCreation=false", "ledgerStallTimeoutMillis=60000",
 		}})
 		check(t, err)
 		check(t, p.Start())
 		t.Cleanup(func() {
-			if p.Kill(); p.Fault() != "" {
+			p.Kill()
+			if p.Fault() != "" {
 				t.Error(p.Fault())
 			}
 		})

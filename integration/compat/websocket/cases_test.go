@@ -42,20 +42,27 @@ func tries(paths ...string) func(*session) {
 func producerCases() script {
 	const good = `{"payload":"YQ==","context":"c"}`
 	return script{
-		"producer: receipts":       answersOfProducer("", good, `{"payload":""}`, `{"payload":"YQ","context":7,"sequenceId":5,"disableReplication":true}`),
+		"producer: receipts": answersOfProducer("", good, `{"payload":""}`,
+			`{"payload":"YQ","context":7,"sequenceId":5,"disableReplication":true}`),
 		"producer: bad frames":     answersOfProducer("", `{`, `[]`, `{"context":"c"}`, `{"payload":"!","context":"c"}`, good),
 		"producer: a bad time":     answersOfProducer("", `{"payload":"YQ==","eventTime":"noon","context":"c"}`, good),
 		"producer: unknown fields": answersOfProducer("", `{"payload":"YQ==","colour":"red"}`),
-		"producer: bad parameters": tries("v2/producer/T/a?hashingScheme=x", "v2/producer/T/a?sendTimeoutMillis=x", "v2/producer/T/a?compressionType=x",
+		"producer: bad parameters": tries("v2/producer/T/a?hashingScheme=x", "v2/producer/T/a?sendTimeoutMillis=x",
+			"v2/producer/T/a?compressionType=x",
 			"v2/producer/T/a?messageRoutingMode=x"),
-		"producer: a name in use":      tries("v2/producer/T/a?producerName=p", "v2/producer/T/a?producerName=p"),
-		"producer: no such namespace":  tries("v2/producer/persistent/public/nowhere/a"),
-		"producer: a terminated topic": func(s *session) { s.fill("a", "1"); s.admin("POST", "T/a/terminate", ""); s.try("v2/producer/T/a") },
-		"producer: too large a frame":  answersOfProducer("", `{"payload":"`+strings.Repeat("A", 1<<20)+`"}`),
+		"producer: a name in use":     tries("v2/producer/T/a?producerName=p", "v2/producer/T/a?producerName=p"),
+		"producer: no such namespace": tries("v2/producer/persistent/public/nowhere/a"),
+		"producer: a terminated topic": func(s *session) {
+			s.fill("a", "1")
+			s.admin("POST", "T/a/terminate", "")
+			s.try("v2/producer/T/a")
+		},
+		"producer: too large a frame": answersOfProducer("", `{"payload":"`+strings.Repeat("A", 1<<20)+`"}`),
 		"producer: all fields": func(s *session) {
 			k := s.open("v2/consumer/T/a/s")
 			answersOfProducer("?producerName=p&initialSequenceId=7&sendTimeoutMillis=9000&maxPendingMessages=10",
-				`{"payload":"YQ==","key":"k","properties":{"a":"<b>","n":1},"eventTime":"2018-11-26T14:22:59.840+01:00"}`, `{"payload":""}`)(s)
+				`{"payload":"YQ==","key":"k","properties":{"a":"<b>","n":1},"eventTime":"2018-11-26T14:22:59.840+01:00"}`,
+				`{"payload":""}`)(s)
 			k.hear(2)
 		},
 		"producer: compression": func(s *session) {
@@ -79,7 +86,8 @@ func producerCases() script {
 		},
 		"producer: delayed delivery": func(s *session) {
 			k := s.open("v2/consumer/T/a/s?subscriptionType=Shared")
-			answersOfProducer("", `{"payload":"MQ==","deliverAfterMs":3000}`, `{"payload":"Mg==","deliverAt":4102444800000}`, `{"payload":"Mw=="}`)(s)
+			answersOfProducer("", `{"payload":"MQ==","deliverAfterMs":3000}`, `{"payload":"Mg==","deliverAt":4102444800000}`,
+				`{"payload":"Mw=="}`)(s)
 			k.hear(2)
 		},
 	}
@@ -121,9 +129,15 @@ func consumerCases() script {
 			k.ack(k.hear(2)...)
 			k.silence()
 		},
-		"consumer: busy":           tries("v2/consumer/T/a/s", "v2/consumer/T/a/s", "v2/consumer/T/a/f?subscriptionType=Failover", "v2/consumer/T/a/k?subscriptionType=Key_Shared"),
-		"consumer: bad parameters": tries("v2/consumer/T/a/s?subscriptionType=x", "v2/consumer/T/a/s?subscriptionMode=x", "v2/consumer/T/a/s?receiverQueueSize=x"),
-		"consumer: bad JSON":       func(s *session) { k := s.open("v2/consumer/T/a/s"); k.say("{"); k.hear(1) },
+		"consumer: busy": tries("v2/consumer/T/a/s", "v2/consumer/T/a/s", "v2/consumer/T/a/f?subscriptionType=Failover",
+			"v2/consumer/T/a/k?subscriptionType=Key_Shared"),
+		"consumer: bad parameters": tries("v2/consumer/T/a/s?subscriptionType=x", "v2/consumer/T/a/s?subscriptionMode=x",
+			"v2/consumer/T/a/s?receiverQueueSize=x"),
+		"consumer: bad JSON": func(s *session) {
+			k := s.open("v2/consumer/T/a/s")
+			k.say("{")
+			k.hear(1)
+		},
 		"consumer: unsubscribing": func(s *session) {
 			s.open("v2/consumer/T/a/s").say(`{"type":"unsubscribe"}`)
 			s.awaitStats("a", `"subscriptions": ?\{ ?\}`)
@@ -174,7 +188,8 @@ func (k *socket) askForTheEnd() {
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		k.s.heard = k.s.heard[:before]
 		k.say(`{"type":"isEndOfTopic"}`)
-		if k.hear(1); strings.Contains(k.s.heard[before], "true") {
+		k.hear(1)
+		if strings.Contains(k.s.heard[before], "true") {
 			return
 		}
 	}
@@ -208,7 +223,8 @@ func redeliveryCases() script {
 		"consumer: dead letters": func(s *session) {
 			for _, to := range [][2]string{{"a", "a-s-DLQ"}, {"b", "dead"}} {
 				query := map[string]string{"b": "&deadLetterTopic=T:dead"}[to[0]]
-				k := s.open("v2/consumer/T/" + to[0] + "/s?subscriptionType=Shared&negativeAckRedeliveryDelay=100&maxRedeliverCount=1" + query)
+				k := s.open(
+					"v2/consumer/T/" + to[0] + "/s?subscriptionType=Shared&negativeAckRedeliveryDelay=100&maxRedeliverCount=1" + query)
 				dead := s.open("v2/consumer/T/" + to[1] + "/s")
 				s.open("v2/producer/T/" + to[0]).say(`{"payload":"MQ==","key":"k","properties":{"a":"b"},"eventTime":"2020-01-01T00:00:00Z"}`)
 				k.nack(k.hear(1)[0])
@@ -262,7 +278,8 @@ func readerCases() script {
 func restCases() script {
 	const record = `{"type":"record","name":"R","fields":[{"name":"n","type":"int"}]}`
 	schema := func(kind, data string) string {
-		return strconv.Quote(`{"name":"","type":"` + kind + `","schema":"` + base64.StdEncoding.EncodeToString([]byte(data)) + `","properties":{}}`)
+		return strconv.Quote(`{"name":"","type":"` + kind + `","schema":"` + base64.StdEncoding.EncodeToString([]byte(data)) +
+			`","properties":{}}`)
 	}
 	posts := func(hear int, bodies ...string) func(*session) {
 		return func(s *session) {
@@ -276,16 +293,19 @@ func restCases() script {
 		}
 	}
 	return script{
-		"REST: strings": posts(3, `{"producerName":"p","messages":[{"payload":"a","key":"k","properties":{"a":"b"},"eventTime":"1600000000000","sequenceId":1},{"payload":"b"}]}`,
+		"REST: strings": posts(3,
+			`{"producerName":"p","messages":[{"payload":"a","key":"k","properties":{"a":"b"},"eventTime":"1600000000000","sequenceId":1},{"payload":"b"}]}`,
 			`{"schemaVersion":0,"messages":[{"payload":"c"}]}`),
-		"REST: numbers":         posts(1, `{"valueSchema":`+schema("INT32", "")+`,"messages":[{"payload":"258"}]}`),
-		"REST: JSON":            posts(1, `{"valueSchema":`+schema("JSON", record)+`,"messages":[{"payload":"{\"n\":1}"}]}`),
-		"REST: Avro":            posts(1, `{"valueSchema":`+schema("AVRO", record)+`,"messages":[{"payload":"{\"n\":1}"}]}`),
-		"REST: key and value":   posts(1, `{"keySchema":`+schema("STRING", "")+`,"valueSchema":`+schema("STRING", "")+`,"messages":[{"key":"k","payload":"v"}]}`),
+		"REST: numbers": posts(1, `{"valueSchema":`+schema("INT32", "")+`,"messages":[{"payload":"258"}]}`),
+		"REST: JSON":    posts(1, `{"valueSchema":`+schema("JSON", record)+`,"messages":[{"payload":"{\"n\":1}"}]}`),
+		"REST: Avro":    posts(1, `{"valueSchema":`+schema("AVRO", record)+`,"messages":[{"payload":"{\"n\":1}"}]}`),
+		"REST: key and value": posts(1,
+			`{"keySchema":`+schema("STRING", "")+`,"valueSchema":`+schema("STRING", "")+`,"messages":[{"key":"k","payload":"v"}]}`),
 		"REST: a wrong payload": posts(0, `{"valueSchema":`+schema("INT32", "")+`,"messages":[{"payload":"x"}]}`),
-		"REST: another schema":  posts(1, `{"messages":[{"payload":"a"}]}`, `{"valueSchema":`+schema("INT32", "")+`,"messages":[{"payload":"1"}]}`),
-		"REST: bad JSON":        posts(0, `{`),
-		"REST: no such topic":   func(s *session) { s.post("a", `{"messages":[{"payload":"a"}]}`) },
+		"REST: another schema": posts(1, `{"messages":[{"payload":"a"}]}`,
+			`{"valueSchema":`+schema("INT32", "")+`,"messages":[{"payload":"1"}]}`),
+		"REST: bad JSON":      posts(0, `{`),
+		"REST: no such topic": func(s *session) { s.post("a", `{"messages":[{"payload":"a"}]}`) },
 		"REST: a partition": func(s *session) {
 			s.admin("PUT", "T/a/partitions", "3")
 			s.post("a/partitions/2", `{"messages":[{"payload":"a"}]}`)

@@ -42,11 +42,14 @@ func TestClient(t *testing.T) {
 		return ids
 	}
 	p := must(c.NewProducer(ctx, client.ProducerOptions{
-		Topic: topics[0], BatchMessages: 3, BatchDelay: time.Minute, Compression: pulsarpb.CompressionType_ZSTD, Schema: &client.Schema{Type: pulsarpb.Schema_String},
+		Topic: topics[0], BatchMessages: 3, BatchDelay: time.Minute, Compression: pulsarpb.CompressionType_ZSTD,
+		Schema: &client.Schema{Type: pulsarpb.Schema_String},
 	}))
 	send := func(from, to int) {
 		for i := from; i < to; i++ {
-			check(t, p.SendAsync(ctx, &client.Outgoing{Payload: []byte(strconv.Itoa(i) + strings.Repeat(" ", 500))}, func(client.MessageID, error) {}))
+			check(t, p.SendAsync(ctx, &client.Outgoing{
+				Payload: []byte(strconv.Itoa(i) + strings.Repeat(" ", 500)),
+			}, func(client.MessageID, error) {}))
 		}
 		check(t, p.Flush(ctx))
 	}
@@ -76,13 +79,16 @@ func TestClient(t *testing.T) {
 		wants(k, "")
 	}
 	wants(must(c.NewReader(ctx, client.ReaderOptions{Pattern: s.namespace + "/[ab]", StartTime: between})), "3 4 5 6")
-	if schema, version, err := c.Schema(ctx, topics[0], client.LatestSchema); err != nil || version != 0 || schema.Type != pulsarpb.Schema_String {
+	schema, version, err := c.Schema(ctx, topics[0], client.LatestSchema)
+	if err != nil || version != 0 || schema.Type != pulsarpb.Schema_String {
 		t.Error(schema, version, err)
 	}
 
 	theirs := must(pulsar.NewClient(pulsar.ClientOptions{URL: s.url, Logger: plog.DefaultNopLogger()}))
 	defer theirs.Close()
-	chunker := must(theirs.CreateProducer(pulsar.ProducerOptions{Topic: topics[0], DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: 4}))
+	chunker := must(theirs.CreateProducer(pulsar.ProducerOptions{
+		Topic: topics[0], DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: 4,
+	}))
 	must(chunker.Send(ctx, &pulsar.ProducerMessage{Payload: []byte("in-four-chunks")}))
 	wants(r, "in-four-chunks")
 	check(t, k.Unsubscribe(ctx))

@@ -97,7 +97,8 @@ func (s *session) open(path string) *socket {
 		defer close(k.frames)
 		for {
 			_, frame, err := conn.Read(context.Background())
-			if k.end = err; err != nil {
+			k.end = err
+			if err != nil {
 				return
 			}
 			k.frames <- frame
@@ -161,8 +162,11 @@ func (k *socket) next(wait time.Duration) string {
 	case frame, open := <-k.frames:
 		if !open {
 			k.s.note("closed with %d", websocket.CloseStatus(k.end))
-		} else if k.s.note("%s", render(frame)); json.Unmarshal(frame, &m) != nil {
-			k.s.t.Errorf("not an object: %s", frame)
+		} else {
+			k.s.note("%s", render(frame))
+			if json.Unmarshal(frame, &m) != nil {
+				k.s.t.Errorf("not an object: %s", frame)
+			}
 		}
 	case <-time.After(wait):
 		k.s.note("silence")

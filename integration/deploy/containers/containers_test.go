@@ -16,13 +16,15 @@ const (
 func TestCluster(t *testing.T) {
 	p := newProject(t)
 	p.up()
-	if ports := p.compose("ps", "--format", "{{.Ports}}"); strings.Count(ports, "->") != 4 || strings.Count(ports, "127.0.0.1:") != 4 {
+	ports := p.compose("ps", "--format", "{{.Ports}}")
+	if strings.Count(ports, "->") != 4 || strings.Count(ports, "127.0.0.1:") != 4 {
 		t.Errorf("want four published ports, on 127.0.0.1 only: %s", ports)
 	}
 	tr := roundTrip(t, firstBroker)
 	roundTrip(t, "http://localhost:8080")
 	adminFromHost(t)
-	p.docker("run", "--rm", "--pull=never", "--network=geminga", "--tmpfs=/tmp", "-v", testBinary(t)+":/test:ro", "--entrypoint=/test",
+	p.docker("run", "--rm", "--pull=never", "--network=geminga", "--tmpfs=/tmp", "-v", testBinary(t)+":/test:ro",
+		"--entrypoint=/test",
 		"geminga/brokerd", "-test.run=TestInside", "-inside=pulsar://broker-1:6650")
 
 	tr.publish(bothBrokers, func() { p.docker("kill", container("bookie-1")) })
@@ -50,7 +52,9 @@ func adminFromHost(t *testing.T) {
 		ask("GET", fmt.Sprintf("/admin/v2%s-partition-%d/stats", topic, i), "")
 		lookups += ask("GET", fmt.Sprintf("/lookup/v2/topic%s-partition-%d", topic, i), "")
 	}
-	for _, want := range []string{"pulsar://127.0.0.1:6650", "pulsar://127.0.0.1:6652", "http://127.0.0.1:8080", "http://127.0.0.1:8082"} {
+	for _, want := range []string{
+		"pulsar://127.0.0.1:6650", "pulsar://127.0.0.1:6652", "http://127.0.0.1:8080", "http://127.0.0.1:8082",
+	} {
 		if !strings.Contains(lookups, want) {
 			t.Errorf("no lookup answers %s: %s", want, lookups)
 		}

@@ -154,7 +154,8 @@ func replicateToNowhere(t *testing.T, broker *harness.Proc, during func()) {
 		check(t, err)
 		answer, err := http.DefaultClient.Do(req)
 		check(t, err)
-		if answer.Body.Close(); answer.StatusCode/100 != 2 {
+		answer.Body.Close()
+		if answer.StatusCode/100 != 2 {
 			t.Fatalf("%s %s: %s", method, path, answer.Status)
 		}
 	}
@@ -204,7 +205,9 @@ func damage(t *testing.T, journal string) {
 }
 
 func subscribe(t *testing.T, client pulsar.Client, topic, name string) pulsar.Consumer {
-	consumer, err := client.Subscribe(pulsar.ConsumerOptions{Topic: topic, SubscriptionName: name, Type: pulsar.Shared, NackRedeliveryDelay: time.Second})
+	consumer, err := client.Subscribe(pulsar.ConsumerOptions{
+		Topic: topic, SubscriptionName: name, Type: pulsar.Shared, NackRedeliveryDelay: time.Second,
+	})
 	check(t, err)
 	return consumer
 }
@@ -234,13 +237,16 @@ func consume(t *testing.T, consumer pulsar.Consumer) {
 
 // produce sends a burst 50 times a second.
 func produce(t *testing.T, client pulsar.Client, topic string, burst int) {
-	producer, err := client.CreateProducer(pulsar.ProducerOptions{Topic: topic, DisableBatching: true, DisableBlockIfQueueFull: true})
+	producer, err := client.CreateProducer(pulsar.ProducerOptions{
+		Topic: topic, DisableBatching: true, DisableBlockIfQueueFull: true,
+	})
 	check(t, err)
 	tick := time.Tick(20 * time.Millisecond)
 	repeat(t, func(int) {
 		<-tick
 		for range burst {
-			producer.SendAsync(t.Context(), &pulsar.ProducerMessage{Payload: payload}, func(pulsar.MessageID, *pulsar.ProducerMessage, error) {})
+			producer.SendAsync(t.Context(), &pulsar.ProducerMessage{Payload: payload},
+				func(pulsar.MessageID, *pulsar.ProducerMessage, error) {})
 		}
 	})
 }

@@ -33,7 +33,8 @@ func TestMetricsIn(t *testing.T) {
 // existingMetrics are those of docs/reference/metrics.md, which another test keeps equal to the code, and those of the runtime.
 func existingMetrics(t *testing.T) map[string]bool {
 	exists := map[string]bool{"up": true, "ALERTS": true} // Prometheus's own
-	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\|.*").FindAllStringSubmatch(string(read(t, "../../../docs/reference/metrics.md")), -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\|.*").FindAllStringSubmatch(
+		string(read(t, "../../../docs/reference/metrics.md")), -1) {
 		suffixes := []string{""}
 		if strings.Contains(row[0], "| histogram |") {
 			suffixes = []string{"_bucket", "_sum", "_count"}

@@ -25,7 +25,8 @@ func draw(d dashboard, seconds float64, query func(panel) []curve) []byte {
 		rows = max(rows, p.GridPos.Y+p.GridPos.H)
 	}
 	var s svg
-	fmt.Fprintf(&s, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="10">`, 24*cellWidth, heading+rows*cellHeight)
+	fmt.Fprintf(&s, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="10">`,
+		24*cellWidth, heading+rows*cellHeight)
 	s.WriteString(`<rect width="100%" height="100%" fill="#f1f2f4"/>`)
 	s.text(12, 25, `font-size="18"`, d.Title)
 	for _, p := range d.Panels {

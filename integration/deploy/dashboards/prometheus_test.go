@@ -29,7 +29,8 @@ type prometheus struct {
 // startPrometheus loads the deployed rules. Their expressions stay as they are; every "for" is cut to seconds.
 func startPrometheus(t *testing.T, c *harness.Cluster) *prometheus {
 	dir := t.TempDir()
-	config := fmt.Sprintf("global: {scrape_interval: %ds, evaluation_interval: 1s}\nrule_files: [alerts.yaml]\nscrape_configs:\n", scrapeSeconds)
+	config := fmt.Sprintf("global: {scrape_interval: %ds, evaluation_interval: 1s}\nrule_files: [alerts.yaml]\nscrape_configs:\n",
+		scrapeSeconds)
 	for job, procs := range map[string][]*harness.Proc{"brokerd": c.Brokers, "bookied": c.Bookies} {
 		config += "- job_name: " + job + "\n  static_configs:\n"
 		for _, p := range procs {
@@ -42,7 +43,8 @@ func startPrometheus(t *testing.T, c *harness.Cluster) *prometheus {
 	address, err := harness.FreeAddr()
 	check(t, err)
 	proc := &harness.Proc{Name: "prometheus", Log: filepath.Join(dir, "log"), Args: []string{
-		"prometheus", "--config.file=" + filepath.Join(dir, "prometheus.yaml"), "--storage.tsdb.path=" + dir, "--web.listen-address=" + address,
+		"prometheus", "--config.file=" + filepath.Join(dir, "prometheus.yaml"), "--storage.tsdb.path=" + dir,
+		"--web.listen-address=" + address,
 	}}
 	check(t, proc.Start())
 	t.Cleanup(proc.Kill)
@@ -131,7 +133,8 @@ func (p *prometheus) curves(of panel, from, to int64) (curves []curve) {
 				Values [][2]any
 			}
 		}
-		p.get(fmt.Sprintf("query_range?start=%d&end=%d&step=%d&query=%s", from, to, scrapeSeconds, url.QueryEscape(variables.Replace(target.Expr))), &data)
+		p.get(fmt.Sprintf("query_range?start=%d&end=%d&step=%d&query=%s", from, to, scrapeSeconds,
+			url.QueryEscape(variables.Replace(target.Expr))), &data)
 		points := 0
 		for _, series := range data.Result {
 			c := curve{legend: regexp.MustCompile(`\{\{\w+\}\}`).ReplaceAllStringFunc(target.LegendFormat, func(label string) string {

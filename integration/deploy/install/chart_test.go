@@ -68,7 +68,9 @@ func TestChartPassesSettingsAndGrows(t *testing.T) {
 	p.up(p.all()...)
 	p.client(url, "-publish=1")
 	config := p.exec("broker-0", "/brokerd", "config") + p.exec("bookie-0", "/bookied", "config")
-	for _, line := range []string{"backlogQuotaDefaultLimitBytes=10737418240", "delayedDeliveryEnabled=false", `rack=node-bookie-0: "a" #b`} {
+	for _, line := range []string{
+		"backlogQuotaDefaultLimitBytes=10737418240", "delayedDeliveryEnabled=false", `rack=node-bookie-0: "a" #b`,
+	} {
 		if !strings.Contains(config, "\n"+line+"\n") {
 			t.Errorf("the daemons lack %s", line)
 		}
@@ -109,7 +111,8 @@ func TestChartWithSecurityReplacesAVolume(t *testing.T) {
 	p.kill("bookie-0")
 	p.objects = render(t, values, "--set=bookie.idSuffix=b")
 	p.up("bookie-0")
-	p.exec("bookie-0", "/bookied", "decommission", "--bookies=geminga-bookie-1.geminga-bookie"+domain+":3181", "--id=geminga-bookie-0")
+	p.exec("bookie-0", "/bookied", "decommission", "--bookies=geminga-bookie-1.geminga-bookie"+domain+":3181",
+		"--id=geminga-bookie-0")
 
 	t.Log("a full stop, after which the new bookie is needed for a majority")
 	p.objects = render(t, values)

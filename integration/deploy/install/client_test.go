@@ -25,7 +25,8 @@ func TestClient(t *testing.T) {
 		t.Skip("runs in a container")
 	}
 	options := pulsar.ClientOptions{
-		URL: *clientURL, TLSTrustCertsFilePath: *clientTrust, TLSValidateHostname: true, OperationTimeout: time.Minute, Logger: plog.DefaultNopLogger(),
+		URL: *clientURL, TLSTrustCertsFilePath: *clientTrust, TLSValidateHostname: true, OperationTimeout: time.Minute,
+		Logger: plog.DefaultNopLogger(),
 	}
 	if *clientToken != "" {
 		options.Authentication = pulsar.NewAuthenticationToken(*clientToken)

@@ -24,7 +24,8 @@ func TestEmptyMachine(t *testing.T) {
 	image, cache := filepath.Join(*machines, "machine"), filepath.Join(*machines, "cache")
 	check(t, os.MkdirAll(cache, 0o755))
 	if _, err := os.Stat(image); err != nil {
-		run(t, "mmdebstrap", "--variant=apt", "--include=systemd,systemd-sysv,dbus,make,git,zsh,fish,bash-completion,mandoc", "stable", image+".new")
+		run(t, "mmdebstrap", "--variant=apt", "--include=systemd,systemd-sysv,dbus,make,git,zsh,fish,bash-completion,mandoc",
+			"stable", image+".new")
 		check(t, os.Rename(image+".new", image))
 	}
 	given := t.TempDir()
@@ -48,8 +49,9 @@ func TestEmptyMachine(t *testing.T) {
 
 // boot returns the process id of the machine's systemd.
 func boot(t *testing.T, flags []string) (pid string) {
-	cmd := exec.Command("systemd-nspawn", append(flags, "--boot", "--volatile=overlay", "--private-network", "--register=no", "--keep-unit",
-		"--machine=geminga-test", "--console=passive", "--link-journal=no", "--quiet")...)
+	cmd := exec.Command("systemd-nspawn",
+		append(flags, "--boot", "--volatile=overlay", "--private-network", "--register=no", "--keep-unit",
+			"--machine=geminga-test", "--console=passive", "--link-journal=no", "--quiet")...)
 	cmd.Stderr = os.Stderr
 	check(t, cmd.Start())
 	t.Cleanup(func() {

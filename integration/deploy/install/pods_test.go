@@ -152,7 +152,8 @@ func (p *pods) get(pod, scheme, port, path string) error {
 		return err
 	}
 	defer resp.Body.Close()
-	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
+	body, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s of %s: %s: %s", path, pod, resp.Status, body)
 	}
 	return nil
@@ -189,7 +190,8 @@ func (p *pods) client(flags ...string) {
 	p.t.Helper()
 	began := time.Now()
 	run(p.t, append([]string{
-		"docker", "run", "--rm", "--pull=never", "--network", network, "--volume", self(p.t) + ":/client:ro", "--volume", p.secrets + ":/secrets:ro",
+		"docker", "run", "--rm", "--pull=never", "--network", network, "--volume", self(p.t) + ":/client:ro", "--volume",
+		p.secrets + ":/secrets:ro",
 		"--entrypoint=/client", "geminga/brokerd", "-test.run=^TestClient$",
 	}, flags...)...)
 	p.t.Logf("client served after %.1f s", time.Since(began).Seconds())

@@ -29,10 +29,14 @@ func apiServer(t *testing.T, checksum, bookies string) []string {
 		"/apis/apps/v1":   resources("apps/v1", "StatefulSet"),
 		"/apis/policy/v1": resources("policy/v1", "PodDisruptionBudget"),
 		"/apis/apps/v1/namespaces/ns/statefulsets/geminga-bookie": fmt.Sprintf(
-			`{"apiVersion":"apps/v1","kind":"StatefulSet","metadata":{"annotations":{"geminga/pod-checksum":%q}},"spec":{"replicas":%d}}`, checksum, len(bookies)),
+			`{"apiVersion":"apps/v1","kind":"StatefulSet","metadata":{"annotations":{"geminga/pod-checksum":%q}},"spec":{"replicas":%d}}`,
+			checksum, len(bookies)),
 	}
 	for i, state := range bookies {
-		if fields, exists := map[rune][]any{'r': {"", "True"}, 'n': {"", "False"}, 't': {`"deletionTimestamp":"2026-01-01T00:00:00Z"`, "True"}}[state]; exists {
+		fields, exists := map[rune][]any{
+			'r': {"", "True"}, 'n': {"", "False"}, 't': {`"deletionTimestamp":"2026-01-01T00:00:00Z"`, "True"},
+		}[state]
+		if exists {
 			pages[fmt.Sprintf("/api/v1/namespaces/ns/pods/geminga-bookie-%d", i)] = fmt.Sprintf(
 				`{"apiVersion":"v1","kind":"Pod","metadata":{%s},"status":{"conditions":[{"type":"Ready","status":%q}]}}`, fields...)
 		}
@@ -49,7 +53,8 @@ func apiServer(t *testing.T, checksum, bookies string) []string {
 	t.Cleanup(server.Close)
 	config := filepath.Join(t.TempDir(), "kubeconfig")
 	check(t, os.WriteFile(config, fmt.Appendf(nil,
-		"{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: %q}}]}", server.URL), 0o600))
+		"{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, "+
+			"cluster: {server: %q}}]}", server.URL), 0o600))
 	return []string{"--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kubeconfig=" + config}
 }
 

@@ -133,7 +133,8 @@ func TestTestcontainersForGoWithTransactions(t *testing.T) {
 
 func TestTestcontainersForJava(t *testing.T) {
 	jars := t.TempDir()
-	run(t, "mvn", "--batch-mode", "--quiet", "--file=testdata/java/pom.xml", "dependency:copy-dependencies", "-DoutputDirectory="+jars)
+	run(t, "mvn", "--batch-mode", "--quiet", "--file=testdata/java/pom.xml", "dependency:copy-dependencies",
+		"-DoutputDirectory="+jars)
 	api := run(t, "docker", "version", "--format={{.Server.APIVersion}}") // the library's default is too new for older engines
 	out := run(t, "java", "-XX:TieredStopAtLevel=1", "-Dapi.version="+api, "-cp", jars+"/*", "testdata/java/FirstMessage.java")
 	t.Log(regexp.MustCompile(`RESULT .*`).FindAllString(out, -1))
@@ -143,14 +144,17 @@ func TestTestcontainersForJava(t *testing.T) {
 func TestCompose(t *testing.T) {
 	compose := func(args ...string) string {
 		t.Helper()
-		return run(t, append([]string{"docker", "compose", "--progress=quiet", "-p", "geminga-standalone-test", "-f", "testdata/compose.yaml"}, args...)...)
+		return run(t, append([]string{
+			"docker", "compose", "--progress=quiet", "-p", "geminga-standalone-test", "-f", "testdata/compose.yaml",
+		}, args...)...)
 	}
 	t.Cleanup(func() { compose("--profile=setup", "down", "--volumes") })
 	began := time.Now()
 	compose("up", "--wait")
 	firstMessage(t, "pulsar://"+compose("port", "pulsar", "6650"), began)
 	expect(t, compose("run", "--rm", "-T", "setup"),
-		"standalone\nacme/shop\n", "\npersistent://acme/shop/orders-partition-1\n", "\npersistent://acme/shop/ä <b>\n", `["a+b/c"]`, `["ops","dev"]`)
+		"standalone\nacme/shop\n", "\npersistent://acme/shop/orders-partition-1\n", "\npersistent://acme/shop/ä <b>\n",
+		`["a+b/c"]`, `["ops","dev"]`)
 
 	compose("stop")
 	expect(t, compose("ps", "--all", "--format={{.Status}}", "pulsar"), "Exited (0)")

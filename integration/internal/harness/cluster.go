@@ -60,7 +60,11 @@ func NewCluster(o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	take := func() string { a := addrs[0]; addrs = addrs[1:]; return a }
+	take := func() string {
+		a := addrs[0]
+		addrs = addrs[1:]
+		return a
+	}
 	var members, gossip, service []string
 	for i := range o.Bookies {
 		service, gossip = append(service, take()), append(gossip, take())
@@ -156,7 +160,10 @@ func (c *Cluster) bookie(bin string, a bookieAddrs, gossip []string) *Proc {
 		"gossipJoin=" + strings.Join(gossip, ","),
 		"httpServerPort=" + port(a.http),
 	})
-	return c.secureBookie(&Proc{Name: a.id, Env: c.opts.Env, Args: withSets(args, c.opts.BookieSets), HTTP: a.http, Log: filepath.Join(c.opts.Dir, a.id+".log"), GRPC: a.service})
+	return c.secureBookie(&Proc{
+		Name: a.id, Env: c.opts.Env, Args: withSets(args, c.opts.BookieSets), HTTP: a.http,
+		Log: filepath.Join(c.opts.Dir, a.id+".log"), GRPC: a.service,
+	})
 }
 
 // Tests read topics from the beginning whatever subscriptions they have, so brokers keep everything unless told otherwise.
@@ -189,7 +196,9 @@ func (c *Cluster) NewBroker(sets ...string) (*Proc, error) {
 		"gossipJoin=" + strings.Join(c.gossip, ","),
 	})
 	c.URLs = append(c.URLs, "pulsar://"+addrs[0])
-	return c.secureBroker(&Proc{Name: name, Env: c.opts.Env, Args: withSets(args, sets), HTTP: addrs[1], Log: filepath.Join(c.opts.Dir, name+".log")})
+	return c.secureBroker(&Proc{
+		Name: name, Env: c.opts.Env, Args: withSets(args, sets), HTTP: addrs[1], Log: filepath.Join(c.opts.Dir, name+".log"),
+	})
 }
 
 // fixPorts puts the ports that are asked for in place of the free ones.
@@ -224,7 +233,8 @@ func freeAddrs(n int) ([]string, error) {
 }
 
 func (o *Options) initBookie(bin, dir, id string, members []string) error {
-	cmd := exec.Command(bin, "init", "--data", dir, "--id", id, "--cluster-id", cmp.Or(o.ClusterID, "harness"), "--members", strings.Join(members, ","))
+	cmd := exec.Command(bin, "init", "--data", dir, "--id", id, "--cluster-id", cmp.Or(o.ClusterID, "harness"), "--members",
+		strings.Join(members, ","))
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Run(); err != nil {
@@ -304,6 +314,8 @@ func NewStandalone(o Options) (*Proc, string, error) {
 		"webServicePort=" + port(addrs[1]),
 		"bookiePort=" + port(addrs[2]),
 	})
-	p := &Proc{Name: "standalone", Env: o.Env, Args: withSets(args, o.BrokerSets), HTTP: addrs[1], Log: filepath.Join(o.Dir, "standalone.log")}
+	p := &Proc{
+		Name: "standalone", Env: o.Env, Args: withSets(args, o.BrokerSets), HTTP: addrs[1], Log: filepath.Join(o.Dir, "standalone.log"),
+	}
 	return p, "pulsar://" + addrs[0], nil
 }

@@ -31,7 +31,9 @@ func NewCredentials(dir string) (*Credentials, error) {
 	if err = errors.Join(err, os.MkdirAll(dir, 0o700)); err != nil {
 		return nil, err
 	}
-	for file, r := range map[string]certs.Request{"broker": {Name: "broker", Hosts: []string{"localhost"}}, "client": {Name: "admin"}} {
+	for file, r := range map[string]certs.Request{
+		"broker": {Name: "broker", Hosts: []string{"localhost"}}, "client": {Name: "admin"},
+	} {
 		pair, issueErr := ca.Issue(r)
 		err = errors.Join(err, issueErr, pair.Write(c.pem(file+"-cert"), c.pem(file+"-key")))
 	}
@@ -44,7 +46,10 @@ func (c *Credentials) pem(name string) string { return filepath.Join(c.Certs, na
 
 // TLSSets are the settings of a broker's certificate.
 func (c *Credentials) TLSSets() []string {
-	return []string{"tlsCertificateFilePath=" + c.pem("broker-cert"), "tlsKeyFilePath=" + c.pem("broker-key"), "tlsTrustCertsFilePath=" + c.pem("cacert")}
+	return []string{
+		"tlsCertificateFilePath=" + c.pem("broker-cert"), "tlsKeyFilePath=" + c.pem("broker-key"),
+		"tlsTrustCertsFilePath=" + c.pem("cacert"),
+	}
 }
 
 // configure gives the first broker Pulsar's usual TLS ports, and the others free ones.
@@ -86,7 +91,8 @@ func (c *Credentials) grant(ctx context.Context) error {
 		{"PUT", "namespaces/private/auth", ""},
 		{"POST", "namespaces/private/auth/permissions/token-principal", `["produce","consume"]`},
 	} {
-		req, err := http.NewRequestWithContext(ctx, call.method, "https://localhost:8443/admin/v2/"+call.path, strings.NewReader(call.body))
+		req, err := http.NewRequestWithContext(ctx, call.method, "https://localhost:8443/admin/v2/"+call.path,
+			strings.NewReader(call.body))
 		if err != nil {
 			return err
 		}
@@ -95,7 +101,8 @@ func (c *Credentials) grant(ctx context.Context) error {
 			return err
 		}
 		reason, _ := io.ReadAll(resp.Body)
-		if resp.Body.Close(); resp.StatusCode/100 != 2 {
+		resp.Body.Close()
+		if resp.StatusCode/100 != 2 {
 			return fmt.Errorf("%s %s: %s: %s", call.method, call.path, resp.Status, reason)
 		}
 	}

@@ -12,7 +12,8 @@ import (
 func (p *Proc) Profile(ctx context.Context, what string, seconds int) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(seconds+30)*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", p.HTTP, what, seconds), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", p.HTTP, what, seconds), nil)
 	if err != nil {
 		return nil, err
 	}

@@ -41,7 +41,9 @@ func (c *Cluster) secureBookie(p *Proc) *Proc {
 	if c.opts.Secure {
 		dir := c.Secret("cluster/operator")
 		p.Args = withSets(p.Args, []string{"clusterSecretsDirectory=" + c.Secret("cluster/bookie")})
-		p.Client.Transport = operator{files: certs.Options{CertFile: dir + "/tls.crt", KeyFile: dir + "/tls.key", TrustFile: dir + "/ca.crt"}}
+		p.Client.Transport = operator{
+			files: certs.Options{CertFile: dir + "/tls.crt", KeyFile: dir + "/tls.key", TrustFile: dir + "/ca.crt"},
+		}
 	}
 	return p
 }
@@ -64,7 +66,9 @@ func (c *Cluster) secureBroker(p *Proc) (_ *Proc, err error) {
 	p.Args = withSets(append(p.Args, "--conf", c.Secret("broker/broker.conf")),
 		append(sets, "brokerServicePortTls="+port(addrs[0]), "webServicePortTls="+port(addrs[1])))
 	token, err := os.ReadFile(c.Secret("clients/admin.token"))
-	p.HTTP, p.Client.Transport = addrs[1], operator{certs.Options{TrustFile: c.Secret("clients/ca.pem")}, strings.TrimSpace(string(token))}
+	p.HTTP, p.Client.Transport = addrs[1], operator{
+		certs.Options{TrustFile: c.Secret("clients/ca.pem")}, strings.TrimSpace(string(token)),
+	}
 	return p, err
 }
 
@@ -79,7 +83,8 @@ func (c *Cluster) admitAnonymous(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if resp.Body.Close(); resp.StatusCode != http.StatusNoContent {
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusNoContent {
 		return fmt.Errorf("POST %s: %s", req.URL, resp.Status)
 	}
 	return nil

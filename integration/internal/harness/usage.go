@@ -57,4 +57,7 @@ type Sets []string
 func (s *Sets) String() string { return strings.Join(*s, " ") }
 
 // Set appends one.
-func (s *Sets) Set(v string) error { *s = append(*s, v); return nil }
+func (s *Sets) Set(v string) error {
+	*s = append(*s, v)
+	return nil
+}

@@ -77,7 +77,8 @@ func dial(addresses []string) (out []*replica, closeAll func(), err error) {
 		}
 	}
 	for _, a := range addresses {
-		conn, err := grpc.NewClient("passthrough:///"+a, append(bookiepb.ClientOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+		conn, err := grpc.NewClient("passthrough:///"+a,
+			append(bookiepb.ClientOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 		if err != nil {
 			return nil, closeAll, err
 		}
@@ -193,7 +194,8 @@ func (r *replica) checkAbsent(ctx context.Context, l *Ledger, first ledger.Entry
 	case errors.Is(err, want), !proves && errors.Is(err, ledger.ErrBehind):
 		return nil
 	}
-	return fmt.Errorf("%s: entry %d of %v, deleted %v, closed at %d: %w, expected: %w", r.id, first, l.Ref, l.deleted, l.last, err, want)
+	return fmt.Errorf("%s: entry %d of %v, deleted %v, closed at %d: %w, expected: %w", r.id, first, l.Ref,
+		l.deleted, l.last, err, want)
 }
 
 // checkSome reads at least one entry and compares.
@@ -202,11 +204,14 @@ func (r *replica) checkSome(ctx context.Context, l *Ledger, first ledger.EntryID
 }
 
 // read is one Read at one bookie. An error means that nothing was read, or that an entry is wrong.
-func (r *replica) read(ctx context.Context, l *Ledger, first, confirmed ledger.EntryID, each func(ledger.EntryID, []byte) error) (n int, err error) {
+func (r *replica) read(
+	ctx context.Context, l *Ledger, first, confirmed ledger.EntryID, each func(ledger.EntryID, []byte) error,
+) (n int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	stream, err := r.client.Read(ctx, &bookiepb.ReadRequest{
-		Group: uint32(l.Group), Ledger: uint64(l.ID), First: int64(first), Confirmed: int64(confirmed), MaxEntries: 10000, MaxBytes: 8 << 20,
+		Group: uint32(l.Group), Ledger: uint64(l.ID), First: int64(first), Confirmed: int64(confirmed),
+		MaxEntries: 10000, MaxBytes: 8 << 20,
 	})
 	if err != nil {
 		return 0, err
@@ -243,7 +248,8 @@ func (r *replica) read(ctx context.Context, l *Ledger, first, confirmed ledger.E
 func said(r *bookiepb.Result) error {
 	err := map[bookiepb.Code]error{
 		bookiepb.Code_OK: errors.New("nothing, without a reason"), bookiepb.Code_NO_ENTRY: ledger.ErrNoEntry,
-		bookiepb.Code_NO_LEDGER: ledger.ErrNoLedger, bookiepb.Code_BEHIND: ledger.ErrBehind, bookiepb.Code_UNREADABLE: ledger.ErrUnreadable,
+		bookiepb.Code_NO_LEDGER: ledger.ErrNoLedger, bookiepb.Code_BEHIND: ledger.ErrBehind,
+		bookiepb.Code_UNREADABLE: ledger.ErrUnreadable,
 	}[r.GetCode()]
 	if err == nil {
 		return fmt.Errorf("%v: %s", r.GetCode(), r.GetMessage())

@@ -37,7 +37,8 @@ func (f *fakeBookie) Read(req *bookiepb.ReadRequest, stream grpc.ServerStreaming
 		return stream.SendMsg(&bookiepb.ReadBody{Result: &bookiepb.Result{Code: bookiepb.Code_NO_ENTRY}})
 	}
 	payload := list[req.GetFirst()]
-	if err := stream.SendMsg(&bookiepb.ReadBody{First: req.GetFirst(), Count: 1, Entries: ledger.AppendEntry(nil, payload)}); err != nil {
+	err := stream.SendMsg(&bookiepb.ReadBody{First: req.GetFirst(), Count: 1, Entries: ledger.AppendEntry(nil, payload)})
+	if err != nil {
 		return err
 	}
 	return stream.SendMsg(&bookiepb.ReadBody{Result: &bookiepb.Result{}})
@@ -49,7 +50,9 @@ func written() (*Log, []*fakeBookie) {
 	w := &Writer{id: 3, log: g}
 	g.Writers = []*Writer{w}
 	kept := &Ledger{Ref: ledger.Ref{ID: 7, Group: 1}, writer: w, base: 10, sent: 6, acked: 4, ended: true, last: 4, closed: true}
-	gone := &Ledger{Ref: ledger.Ref{ID: 8, Group: 1}, writer: w, base: 15, sent: 4, acked: 4, ended: true, last: 4, closed: true, deleted: true}
+	gone := &Ledger{
+		Ref: ledger.Ref{ID: 8, Group: 1}, writer: w, base: 15, sent: 4, acked: 4, ended: true, last: 4, closed: true, deleted: true,
+	}
 	w.list = []*Ledger{kept, gone}
 	var bookies []*fakeBookie
 	for _, id := range []string{"a", "b", "c"} {
@@ -66,17 +69,20 @@ func written() (*Log, []*fakeBookie) {
 func TestCheckReplicas(t *testing.T) {
 	other := func(g *Log, e ledger.EntryID) []byte { return g.Writers[0].list[0].stamp(e).content() }
 	for name, spoil := range map[string]func(*Log, *fakeBookie){
-		"":                            nil,
-		"the last entry is lost":      func(_ *Log, f *fakeBookie) { f.entries[7] = f.entries[7][:4] },
-		"the ledger is lost":          func(_ *Log, f *fakeBookie) { delete(f.entries, 7) },
-		"a byte is wrong":             func(_ *Log, f *fakeBookie) { f.entries[7][2][headSize] ^= 1 },
-		"an entry is another":         func(g *Log, f *fakeBookie) { f.entries[7][2] = other(g, 3) },
-		"an entry is cut":             func(_ *Log, f *fakeBookie) { f.entries[7][2] = f.entries[7][2][:headSize] },
-		"an entry behind the end":     func(g *Log, f *fakeBookie) { f.entries[7] = append(f.entries[7], other(g, 5)) },
-		"a deleted ledger is there":   func(_ *Log, f *fakeBookie) { f.entries[8] = f.entries[7] },
-		"the group has too few":       func(_ *Log, f *fakeBookie) { f.replicas = []string{"a", "b"} },
-		"the group is elsewhere":      func(g *Log, _ *fakeBookie) { g.Writers[0].list[0].Group = 2 },
-		"an acknowledgement too many": func(g *Log, _ *fakeBookie) { _, err := g.Writers[0].list[0].ack(7); g.fault(err) },
+		"":                          nil,
+		"the last entry is lost":    func(_ *Log, f *fakeBookie) { f.entries[7] = f.entries[7][:4] },
+		"the ledger is lost":        func(_ *Log, f *fakeBookie) { delete(f.entries, 7) },
+		"a byte is wrong":           func(_ *Log, f *fakeBookie) { f.entries[7][2][headSize] ^= 1 },
+		"an entry is another":       func(g *Log, f *fakeBookie) { f.entries[7][2] = other(g, 3) },
+		"an entry is cut":           func(_ *Log, f *fakeBookie) { f.entries[7][2] = f.entries[7][2][:headSize] },
+		"an entry behind the end":   func(g *Log, f *fakeBookie) { f.entries[7] = append(f.entries[7], other(g, 5)) },
+		"a deleted ledger is there": func(_ *Log, f *fakeBookie) { f.entries[8] = f.entries[7] },
+		"the group has too few":     func(_ *Log, f *fakeBookie) { f.replicas = []string{"a", "b"} },
+		"the group is elsewhere":    func(g *Log, _ *fakeBookie) { g.Writers[0].list[0].Group = 2 },
+		"an acknowledgement too many": func(g *Log, _ *fakeBookie) {
+			_, err := g.Writers[0].list[0].ack(7)
+			g.fault(err)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, bookies := written()
@@ -117,12 +123,24 @@ func serve(t *testing.T, f *fakeBookie) string {
 func TestCompareDirectories(t *testing.T) {
 	sound := held{Group: 1, Ledger: 7, Last: 4, Closed: true, Checksum: "ab", Summed: 6, Bytes: 100, Complete: true}
 	for name, spoil := range map[string]func([]held) []held{
-		"":                  nil,
-		"one is missing":    func(h []held) []held { return h[:2] },
-		"one is open":       func(h []held) []held { h[1].Closed = false; return h },
-		"one is longer":     func(h []held) []held { h[2].Last = 5; return h },
-		"all are longer":    func(h []held) []held { h[0].Last, h[1].Last, h[2].Last = 5, 5, 5; return h },
-		"one has other sum": func(h []held) []held { h[0].Checksum = "ac"; return h },
+		"":               nil,
+		"one is missing": func(h []held) []held { return h[:2] },
+		"one is open": func(h []held) []held {
+			h[1].Closed = false
+			return h
+		},
+		"one is longer": func(h []held) []held {
+			h[2].Last = 5
+			return h
+		},
+		"all are longer": func(h []held) []held {
+			h[0].Last, h[1].Last, h[2].Last = 5, 5, 5
+			return h
+		},
+		"one has other sum": func(h []held) []held {
+			h[0].Checksum = "ac"
+			return h
+		},
 	} {
 		g, _ := written()
 		have := slices.Repeat([]held{sound}, 3)

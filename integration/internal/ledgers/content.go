@@ -62,9 +62,11 @@ func (s stamp) compare(got []byte) error {
 	other := stamp{bulk: s.bulk}
 	other.ledger = ledger.ID(binary.BigEndian.Uint64(got))
 	other.entry = ledger.EntryID(binary.BigEndian.Uint64(got[8:]))
-	other.writer, other.attempt, other.seq = binary.BigEndian.Uint64(got[16:]), binary.BigEndian.Uint64(got[24:]), binary.BigEndian.Uint64(got[32:])
+	other.writer, other.attempt, other.seq = binary.BigEndian.Uint64(got[16:]), binary.BigEndian.Uint64(got[24:]),
+		binary.BigEndian.Uint64(got[32:])
 	if other != s {
 		return fmt.Errorf("entry %d of ledger %d is %+v, %+v was written", s.entry, s.ledger, other, s)
 	}
-	return fmt.Errorf("entry %d of ledger %d: %d bytes that are not the %d that were written", s.entry, s.ledger, len(got), len(want))
+	return fmt.Errorf("entry %d of ledger %d: %d bytes that are not the %d that were written", s.entry,
+		s.ledger, len(got), len(want))
 }

@@ -87,14 +87,18 @@ func (s *Session) Finish(ctx context.Context) error {
 	}
 	last.Wait()
 	done := make(chan struct{})
-	go func() { s.calls.Wait(); close(done) }()
+	go func() {
+		s.calls.Wait()
+		close(done)
+	}()
 	select {
 	case <-done:
 	case <-ctx.Done():
 		return fmt.Errorf("closing and deleting ledgers: %w", ctx.Err())
 	}
 	for _, l := range s.Ledgers() {
-		if l.mu.Lock(); !l.ended {
+		l.mu.Lock()
+		if !l.ended {
 			s.fault(fmt.Errorf("%v cannot be fenced", l.Ref))
 		}
 		l.mu.Unlock()

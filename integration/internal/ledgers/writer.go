@@ -129,7 +129,10 @@ func (r *run) create(ctx context.Context, base uint64, avoid ledger.GroupID) *Le
 			sleep(ctx, retry)
 			continue
 		}
-		l := &Ledger{Ref: ref, epoch: ledger.Epoch(r.epoch), writer: r.Writer, base: base, bulk: int(r.log.bulk.Load()), sent: ledger.NoEntry, acked: ledger.NoEntry}
+		l := &Ledger{
+			Ref: ref, epoch: ledger.Epoch(r.epoch), writer: r.Writer, base: base, bulk: int(r.log.bulk.Load()), sent: ledger.NoEntry,
+			acked: ledger.NoEntry,
+		}
 		if r.add(l) {
 			return l
 		}
@@ -339,7 +342,8 @@ func (r *run) forget() {
 // isFinal says whether an error is an answer, not the lack of one.
 func isFinal(err error) bool {
 	for _, e := range []error{
-		ledger.ErrNotNext, ledger.ErrFenced, ledger.ErrClosed, ledger.ErrNoLedger, ledger.ErrExists, ledger.ErrNoEntry, ledger.ErrBadCommand,
+		ledger.ErrNotNext, ledger.ErrFenced, ledger.ErrClosed, ledger.ErrNoLedger, ledger.ErrExists, ledger.ErrNoEntry,
+		ledger.ErrBadCommand,
 	} {
 		if errors.Is(err, e) {
 			return true
@@ -350,7 +354,10 @@ func isFinal(err error) bool {
 
 func await[T any](call func(func(T, error))) (v T, err error) {
 	done := make(chan struct{})
-	call(func(got T, e error) { v, err = got, e; close(done) })
+	call(func(got T, e error) {
+		v, err = got, e
+		close(done)
+	})
 	<-done
 	return v, err
 }

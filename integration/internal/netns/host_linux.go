@@ -30,7 +30,9 @@ func Command(ctx context.Context, args ...string) *exec.Cmd {
 
 func onlyLoopback() bool {
 	all, err := net.Interfaces()
-	return err == nil && !slices.ContainsFunc(all, func(i net.Interface) bool { return i.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp })
+	return err == nil && !slices.ContainsFunc(all, func(i net.Interface) bool {
+		return i.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp
+	})
 }
 
 func namespacePath(fd int) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), fd) }
@@ -109,7 +111,8 @@ func (h *host) divert(to netip.Addr, on bool) error {
 		unix.RtAttr{Len: 8, Type: unix.RTA_DST}, to.As4(),
 		unix.RtAttr{Len: 8, Type: unix.RTA_OIF}, uint32(h.tunIndex),
 	}
-	if m.header.Len = uint32(binary.Size(m)); on {
+	m.header.Len = uint32(binary.Size(m))
+	if on {
 		m.header.Type, m.header.Flags = unix.RTM_NEWROUTE, m.header.Flags|unix.NLM_F_CREATE|unix.NLM_F_REPLACE
 	}
 	b, err := binary.Append(nil, binary.NativeEndian, m)

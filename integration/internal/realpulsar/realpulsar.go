@@ -49,15 +49,19 @@ func Start(ctx context.Context, o Options) (*harness.Proc, string, error) {
 		return nil, "", err
 	}
 	memory := fmt.Sprint(max(o.MemoryGiB, 1), "g")
-	args := []string{java(o.Version), "-Xms" + memory, "-Xmx" + memory, "-XX:MaxDirectMemorySize=" + memory, "-XX:+UseG1GC", "-Djava.net.preferIPv4Stack=true",
+	args := []string{java(o.Version), "-Xms" + memory, "-Xmx" + memory, "-XX:MaxDirectMemorySize=" + memory, "-XX:+UseG1GC",
+		"-Djava.net.preferIPv4Stack=true",
 		"-Dio.netty.tryReflectionSetAccessible=true", "-Dio.netty.leakDetectionLevel=disabled", "-Dlog4j2.level=INFO"}
-	for _, opened := range []string{"java.base/java.io", "java.base/java.util.zip", "java.base/java.nio", "java.base/sun.net", "java.base/jdk.internal.misc",
+	for _, opened := range []string{"java.base/java.io", "java.base/java.util.zip", "java.base/java.nio", "java.base/sun.net",
+		"java.base/jdk.internal.misc",
 		"java.base/jdk.internal.platform", "java.management/sun.management", "jdk.management/com.sun.management.internal"} {
 		args = append(args, "--add-opens", opened+"=ALL-UNNAMED")
 	}
-	p := &harness.Proc{Name: "pulsar-" + o.Version, HTTP: web, Log: filepath.Join(o.Dir, "pulsar.log"), Env: []string{"CLASSPATH=" + classpath}, Args: append(slices.Concat(o.Prefix, args),
-		"org.apache.pulsar.PulsarStandaloneStarter", "--config", filepath.Join(o.Dir, "standalone.conf"), "-a", "127.0.0.1", "-nfw", "-nss", "--num-bookies", strconv.Itoa(max(o.Bookies, 1)),
-		"--metadata-dir", filepath.Join(o.Dir, "metadata"), "--bookkeeper-dir", filepath.Join(o.Dir, "bookkeeper"))}
+	p := &harness.Proc{Name: "pulsar-" + o.Version, HTTP: web, Log: filepath.Join(o.Dir, "pulsar.log"),
+		Env: []string{"CLASSPATH=" + classpath}, Args: append(slices.Concat(o.Prefix, args),
+			"org.apache.pulsar.PulsarStandaloneStarter", "--config", filepath.Join(o.Dir, "standalone.conf"), "-a", "127.0.0.1", "-nfw",
+			"-nss", "--num-bookies", strconv.Itoa(max(o.Bookies, 1)),
+			"--metadata-dir", filepath.Join(o.Dir, "metadata"), "--bookkeeper-dir", filepath.Join(o.Dir, "bookkeeper"))}
 	if err := p.Start(); err != nil {
 		return nil, "", err
 	}
@@ -74,7 +78,8 @@ func WaitReady(ctx context.Context, p *harness.Proc) error {
 	for err == nil {
 		if answer, err := http.DefaultClient.Do(request); err == nil {
 			text, _ := io.ReadAll(answer.Body)
-			if answer.Body.Close(); strings.Contains(string(text), "public/default") {
+			answer.Body.Close()
+			if strings.Contains(string(text), "public/default") {
 				return nil
 			}
 		}

@@ -75,7 +75,8 @@ func AwaitBrokers(t *testing.T, c *harness.Cluster) {
 // MoveBundle asks one broker to give a bundle to another.
 func MoveBundle(t *testing.T, asked, to *harness.Proc, bundle string) {
 	t.Helper()
-	if code, body := AdminCall(t.Context(), asked, "PUT", "namespaces/"+bundle+"/unload?destinationBroker="+to.HTTP, ""); code != 204 {
+	code, body := AdminCall(t.Context(), asked, "PUT", "namespaces/"+bundle+"/unload?destinationBroker="+to.HTTP, "")
+	if code != 204 {
 		t.Fatalf("moving %s: %d %s", bundle, code, body)
 	}
 }

@@ -78,7 +78,8 @@ func ScrapeText(t *testing.T, p *harness.Proc) string {
 // MetricSum adds up the series of a metric.
 func MetricSum(t *testing.T, p *harness.Proc, name string) (sum float64) {
 	for line := range strings.Lines(ScrapeText(t, p)) {
-		if fields := strings.Fields(line); strings.HasPrefix(line, name+"{") || strings.HasPrefix(line, name+" ") {
+		fields := strings.Fields(line)
+		if strings.HasPrefix(line, name+"{") || strings.HasPrefix(line, name+" ") {
 			sum += Must[float64](t)(strconv.ParseFloat(fields[len(fields)-1], 64))
 		}
 	}

@@ -57,7 +57,8 @@ func (w Watch) Now(ctx context.Context) (State, error) {
 		return s, err
 	}
 	s.Descriptors = len(files)
-	if s.RSS, err = RSS(w.PID); err != nil || w.Topic == "" {
+	s.RSS, err = RSS(w.PID)
+	if err != nil || w.Topic == "" {
 		return s, err
 	}
 	path := "/admin/v2/" + strings.Replace(w.Topic, "://", "/", 1) + "/stats"

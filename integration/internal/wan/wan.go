@@ -1,4 +1,5 @@
-// Package wan stands for the network between regions: a TCP relay on the loopback interface that delays, holds or cuts what it carries.
+// Package wan stands for the network between regions: a TCP relay on the loopback interface that delays, holds or cuts what it
+// carries.
 package wan
 
 import (
@@ -50,7 +51,8 @@ func (l *Link) SetRoundTrip(d time.Duration) { l.delay.Store(int64(d / 2)) }
 
 // Set changes the state.
 func (l *Link) Set(s State) {
-	if l.state.Store(int32(s)); s == Cut {
+	l.state.Store(int32(s))
+	if s == Cut {
 		for c := range l.conns.Range {
 			c.(net.Conn).Close()
 		}

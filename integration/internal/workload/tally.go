@@ -11,7 +11,9 @@ type Tally struct {
 
 // Plus adds two tallies.
 func (t Tally) Plus(u Tally) Tally {
-	return Tally{t.Lost + u.Lost, t.Duplicated + u.Duplicated, t.Reordered + u.Reordered, t.Skipped + u.Skipped, t.Returned + u.Returned}
+	return Tally{
+		t.Lost + u.Lost, t.Duplicated + u.Duplicated, t.Reordered + u.Reordered, t.Skipped + u.Skipped, t.Returned + u.Returned,
+	}
 }
 
 // Tally is Check in numbers, for a reader of a topic with deduplication.

@@ -61,10 +61,11 @@ func (p *Producer) Publish(ctx context.Context, producer pulsar.Producer, first,
 		binary.BigEndian.PutUint64(payload, uint64(p.ID))
 		binary.BigEndian.PutUint64(payload[8:], seq)
 		p.pending.Add(1)
-		producer.SendAsync(ctx, &pulsar.ProducerMessage{Payload: payload}, func(id pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
-			defer p.pending.Done()
-			p.receipt(seq, id, err)
-		})
+		producer.SendAsync(ctx, &pulsar.ProducerMessage{Payload: payload},
+			func(id pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
+				defer p.pending.Done()
+				p.receipt(seq, id, err)
+			})
 	}
 	_ = producer.FlushWithCtx(ctx)
 	p.pending.Wait()
@@ -200,7 +201,8 @@ func (p *Producer) check(seen map[uint64]int, r Rules) error {
 		}
 	}
 	if lost > 0 {
-		errs = append(errs, fmt.Errorf("producer %d: %d of %d acknowledged messages lost, such as %s", p.ID, lost, len(p.acked), example))
+		errs = append(errs,
+			fmt.Errorf("producer %d: %d of %d acknowledged messages lost, such as %s", p.ID, lost, len(p.acked), example))
 	}
 	if twice > 0 && !r.Duplicates {
 		errs = append(errs, fmt.Errorf("producer %d: %d messages received more than once, such as %s", p.ID, twice, example))

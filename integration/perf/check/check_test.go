@@ -29,7 +29,8 @@ func TestSequences(t *testing.T) {
 			s.Receive(&Consumer{}, payload(p, 0, seq), seq)
 		}
 		var got Tally
-		if s.AddTo(&got, 3); got != c.want || (got.Err() == nil) != c.valid {
+		s.AddTo(&got, 3)
+		if got != c.want || (got.Err() == nil) != c.valid {
 			t.Errorf("%s: %+v, %v", name, got, got.Err())
 		}
 	}
@@ -48,7 +49,8 @@ func TestEveryBitCounts(t *testing.T) {
 		s.Receive(&Consumer{}, b, 0)
 	}
 	var got Tally
-	if s.AddTo(&got, 0); got != (Tally{Corrupt: int64(len(bad))}) || got.Err() == nil {
+	s.AddTo(&got, 0)
+	if got != (Tally{Corrupt: int64(len(bad))}) || got.Err() == nil {
 		t.Errorf("%+v of %d", got, len(bad))
 	}
 }
@@ -60,7 +62,8 @@ func TestARestartExcusesOnlyWhatItMayHaveCaused(t *testing.T) {
 	step := func(what string, to *Consumer, id uint64, redelivered, duplicated int64) {
 		s.Receive(to, payload(p, 0, 0), id)
 		var got Tally
-		if s.AddTo(&got, 1); got != (Tally{Delivered: 1, Redelivered: redelivered, Duplicated: duplicated}) {
+		s.AddTo(&got, 1)
+		if got != (Tally{Delivered: 1, Redelivered: redelivered, Duplicated: duplicated}) {
 			t.Fatalf("%s: %+v", what, got)
 		}
 	}

@@ -53,7 +53,9 @@ func (p *Payloads) read(b []byte) (s Stamp, intact bool) {
 		return s, false
 	}
 	sum, body := p.derive(b)
-	s = Stamp{binary.LittleEndian.Uint32(b[4:]), binary.LittleEndian.Uint64(b[8:]), time.Duration(binary.LittleEndian.Uint64(b[16:]))}
+	s = Stamp{
+		binary.LittleEndian.Uint32(b[4:]), binary.LittleEndian.Uint64(b[8:]), time.Duration(binary.LittleEndian.Uint64(b[16:])),
+	}
 	return s, sum == binary.LittleEndian.Uint32(b) && bytes.Equal(b[HeaderSize:], body)
 }
 
@@ -65,5 +67,6 @@ func (p *Payloads) derive(b []byte) (sum uint32, body []byte) {
 
 // AvroSchema returns a schema of which any size bytes are a valid record.
 func AvroSchema(size int) string {
-	return fmt.Sprintf(`{"type":"record","name":"Bench","fields":[{"name":"data","type":{"type":"fixed","name":"Data","size":%d}}]}`, size)
+	return fmt.Sprintf(`{"type":"record","name":"Bench","fields":[{"name":"data","type":{"type":"fixed","name":"Data","size":%d}}]}`,
+		size)
 }

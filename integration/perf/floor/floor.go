@@ -1,7 +1,8 @@
 // Package floor measures what a bare program pays in CPU time for the socket reads, sends and synced writes of a run.
 //
 // One thread blocks in a read of a loopback connection, and sends after each read. Another overwrites a file past the
-// page cache, and syncs. Both have the run's mean sizes and, as far as one thread can, its pace. They parse, copy and check nothing.
+// page cache, and syncs. Both have the run's mean sizes and, as far as one thread can, its pace. They parse, copy and check
+// nothing.
 package floor
 
 import (
@@ -74,7 +75,10 @@ func sockets(e host.Events, seconds float64) (float64, error) {
 	other.Go(func() { _, _ = io.Copy(io.Discard, client) })
 	other.Go(func() {
 		request := make([]byte, in)
-		_, _ = paced(e[host.Arrivals]/seconds, func() error { _, err := client.Write(request); return err }) // fails only once the server has
+		_, _ = paced(e[host.Arrivals]/seconds, func() error {
+			_, err := client.Write(request)
+			return err
+		}) // fails only once the server has
 		_ = client.CloseWrite()
 	})
 	request, answer, start := make([]byte, in), make([]byte, out), threadCPU()
@@ -140,7 +144,8 @@ func syncs(path string, size int, rate float64) (float64, error) {
 	var cpu float64
 	var at int64
 	n, err := paced(rate, func() error {
-		if at += int64(len(block)); at+int64(len(block)) > fileBytes {
+		at += int64(len(block))
+		if at+int64(len(block)) > fileBytes {
 			at = 0
 		}
 		start := threadCPU()

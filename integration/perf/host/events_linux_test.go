@@ -36,7 +36,8 @@ func TestEventsCountEachSend(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if e := m.Events().Since(before); e[Sends] != 7 || e[InnerSends] != 7 || e[Arrivals] != 7 || e[SentBytes] != 70 || e[ArrivedBytes] != 70 {
+	e := m.Events().Since(before)
+	if e[Sends] != 7 || e[InnerSends] != 7 || e[Arrivals] != 7 || e[SentBytes] != 70 || e[ArrivedBytes] != 70 {
 		t.Error(e)
 	}
 }

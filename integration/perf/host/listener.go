@@ -26,7 +26,8 @@ func Listener(c net.Conn) (pid int, err error) {
 		if !slices.ContainsFunc(files, func(f string) bool { return sockets[f] }) {
 			continue
 		}
-		if name, _ := p.Comm(); slices.Contains([]string{"docker-proxy", "rootlesskit", "rootlessport", "ssh", "kubectl", "socat"}, name) {
+		name, _ := p.Comm()
+		if slices.Contains([]string{"docker-proxy", "rootlesskit", "rootlessport", "ssh", "kubectl", "socat"}, name) {
 			return 0, fmt.Errorf("%s only forwards the port", name)
 		}
 		return p.PID, nil

@@ -17,7 +17,8 @@ import (
 // Describe names the hardware, the kernel, and the file system of dir.
 func Describe(dir string) string {
 	kib, _ := strconv.ParseFloat(find("/proc/meminfo", `MemTotal:\s*(\d+)`), 64)
-	return fmt.Sprintf("%s; processors: %d, cores: %d; %.0f GiB; Linux %s; %s", cmp.Or(find("/proc/cpuinfo", `model name\s*: (.*)`), runtime.GOARCH),
+	return fmt.Sprintf("%s; processors: %d, cores: %d; %.0f GiB; Linux %s; %s",
+		cmp.Or(find("/proc/cpuinfo", `model name\s*: (.*)`), runtime.GOARCH),
 		runtime.NumCPU(), len(Cores()), kib/(1<<20), find("/proc/sys/kernel/osrelease", `([\d.]+)`), fileSystem(dir))
 }
 

@@ -23,7 +23,9 @@ type consumer struct {
 }
 
 func (r *run) makeSubscriptions() {
-	rules := check.Rules{Keys: r.s.Producers * r.s.Keys, Ordered: r.s.Type != "Shared", Restarts: r.s.Restart.What != scenario.Nothing}
+	rules := check.Rules{
+		Keys: r.s.Producers * r.s.Keys, Ordered: r.s.Type != "Shared", Restarts: r.s.Restart.What != scenario.Nothing,
+	}
 	for n := range r.s.Subscriptions + len(r.s.Join) {
 		sub := &subscription{check: check.NewSubscription(r.payloads, rules)}
 		for i := range r.s.Consumers {

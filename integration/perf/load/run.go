@@ -124,7 +124,8 @@ func (r *run) watch(ctx context.Context, measured <-chan Result) Result {
 func (r *run) now() time.Duration { return time.Since(r.began) }
 
 func (r *run) phases(ctx context.Context, res *Result) (err error) {
-	if res.Version, err = r.Session.Open(ctx); err != nil {
+	res.Version, err = r.Session.Open(ctx)
+	if err != nil {
 		return fmt.Errorf("making the topics: %w", err)
 	}
 	live := r.subscriptions[:r.s.Subscriptions]
@@ -186,12 +187,14 @@ func (r *run) measure(ctx context.Context, res *Result) {
 	if ctx.Err() != nil {
 		return
 	}
-	if res.Behind = r.s.Rate > 0 && delivered > withGrace(r.s.Duration); res.Behind {
+	res.Behind = r.s.Rate > 0 && delivered > withGrace(r.s.Duration)
+	if res.Behind {
 		res.Notes = append(res.Notes, "It was behind the rate at the end of a round, so its latencies may grow in a longer run.")
 	}
 	for i, at := range r.s.Join {
 		if at.Seconds()+res.CatchUp[i] > res.PublishSeconds {
-			res.Notes = append(res.Notes, fmt.Sprintf("The subscription that joined at %v caught up only after the producers had stopped.", at))
+			res.Notes = append(res.Notes,
+				fmt.Sprintf("The subscription that joined at %v caught up only after the producers had stopped.", at))
 		}
 	}
 }

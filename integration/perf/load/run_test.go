@@ -34,7 +34,8 @@ func (s *server) Consumer(_ context.Context, _, _ int, r driver.Receiver) (func(
 
 func (s *server) Producer(int) (driver.Producer, error) {
 	return func(m *driver.Message) {
-		if s.n++; s.n == 10 {
+		s.n++
+		if s.n == 10 {
 			s.fault(s, m)
 		} else {
 			s.deliver(m)
@@ -43,7 +44,8 @@ func (s *server) Producer(int) (driver.Producer, error) {
 }
 
 func (s *server) deliver(m *driver.Message) {
-	if s.receive(m.Payload, 0); s.held != nil {
+	s.receive(m.Payload, 0)
+	if s.held != nil {
 		s.receive(s.held, 0)
 		s.held = nil
 	}
@@ -61,12 +63,21 @@ func runWith(t *testing.T, fault func(*server, *driver.Message), sets ...string)
 func TestFaultsMakeARunInvalid(t *testing.T) {
 	t.Parallel()
 	for want, fault := range map[string]func(*server, *driver.Message){
-		"1 missing":      func(_ *server, m *driver.Message) { m.Done(nil) },
-		"1 duplicated":   func(s *server, m *driver.Message) { s.receive(m.Payload, 0); s.deliver(m) },
-		"1 out of order": func(s *server, m *driver.Message) { s.held = slices.Clone(m.Payload); m.Done(nil) },
-		"1 corrupt":      func(s *server, m *driver.Message) { m.Payload[99]++; s.deliver(m) },
-		"disk full":      func(_ *server, m *driver.Message) { m.Done(errors.New("disk full")) },
-		"no progress":    func(*server, *driver.Message) { <-t.Context().Done() },
+		"1 missing": func(_ *server, m *driver.Message) { m.Done(nil) },
+		"1 duplicated": func(s *server, m *driver.Message) {
+			s.receive(m.Payload, 0)
+			s.deliver(m)
+		},
+		"1 out of order": func(s *server, m *driver.Message) {
+			s.held = slices.Clone(m.Payload)
+			m.Done(nil)
+		},
+		"1 corrupt": func(s *server, m *driver.Message) {
+			m.Payload[99]++
+			s.deliver(m)
+		},
+		"disk full":   func(_ *server, m *driver.Message) { m.Done(errors.New("disk full")) },
+		"no progress": func(*server, *driver.Message) { <-t.Context().Done() },
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
@@ -79,7 +90,10 @@ func TestFaultsMakeARunInvalid(t *testing.T) {
 
 func TestAFailedSendIsNoLoss(t *testing.T) {
 	t.Parallel()
-	r := runWith(t, func(_ *server, m *driver.Message) { m.Done(nil); m.Done(errors.New("disk full")) })
+	r := runWith(t, func(_ *server, m *driver.Message) {
+		m.Done(nil)
+		m.Done(errors.New("disk full"))
+	})
 	if r.Invalid != "a send failed: disk full" {
 		t.Errorf("invalid: %q", r.Invalid)
 	}
@@ -99,14 +113,18 @@ func TestLateDeliveriesAreBehindTheRate(t *testing.T) {
 
 func TestBytesEndARun(t *testing.T) {
 	t.Parallel()
-	if r := runWith(t, (*server).deliver, "size=1024", "maxMiB=1", "duration=1h"); r.Invalid != "" || r.Messages != 1024 || r.Check.Delivered != 1024 {
+	r := runWith(t, (*server).deliver, "size=1024", "maxMiB=1", "duration=1h")
+	if r.Invalid != "" || r.Messages != 1024 || r.Check.Delivered != 1024 {
 		t.Errorf("%+v", r)
 	}
 }
 
 func TestAStallCountsForAllMessagesBehindIt(t *testing.T) {
 	t.Parallel()
-	r := runWith(t, func(s *server, m *driver.Message) { time.Sleep(300 * time.Millisecond); s.deliver(m) }, "rate=1000", "duration=1s")
+	r := runWith(t, func(s *server, m *driver.Message) {
+		time.Sleep(300 * time.Millisecond)
+		s.deliver(m)
+	}, "rate=1000", "duration=1s")
 	if r.Invalid != "" || r.Seconds < 0.999 || min(r.EndToEnd.At(90), r.Publish.At(90), r.Lateness.At(90)) < 190 {
 		t.Errorf("%+v", r)
 	}

@@ -49,9 +49,11 @@ func startJetStream(ctx context.Context, r *Running) error {
 	for i := range outer {
 		name := fmt.Sprint("nats-", i)
 		data := filepath.Join(r.dir, name)
-		settings := fmt.Sprintf("server_name: %s\nlisten: %q\nmax_payload: 5MB\njetstream { store_dir: %q, sync_interval: always }\n", name, outer[i], data)
+		settings := fmt.Sprintf("server_name: %s\nlisten: %q\nmax_payload: 5MB\njetstream { store_dir: %q, sync_interval: always }\n",
+			name, outer[i], data)
 		if len(outer) > 1 {
-			settings += fmt.Sprintf("cluster { name: perf, listen: %q, routes: [\"nats://%s\"] }\n", inner[i], strings.Join(inner, `", "nats://`))
+			settings += fmt.Sprintf("cluster { name: perf, listen: %q, routes: [\"nats://%s\"] }\n", inner[i],
+				strings.Join(inner, `", "nats://`))
 			ready = "metadata leader"
 		}
 		if err := os.WriteFile(data+".conf", []byte(settings), 0o644); err != nil {

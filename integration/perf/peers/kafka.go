@@ -25,7 +25,8 @@ var kafkaPOM []byte
 func Kafka() *Peer {
 	return &Peer{
 		Version: kafkaVersion, Warm: 30 * time.Second, Fetch: fetchKafka, start: startKafka,
-		About: "Each node is broker and controller, with a heap of 1 GiB. Three nodes have a replication factor of 3 and min.insync.replicas=2.",
+		About: "Each node is broker and controller, with a heap of 1 GiB. Three nodes have a replication factor of 3 and " +
+			"min.insync.replicas=2.",
 	}
 }
 
@@ -66,7 +67,8 @@ func startKafka(ctx context.Context, r *Running) error {
 		settings := fmt.Sprintf(kafkaSettings, i, strings.Join(voters, ","), outer[i], inner[i], data, len(outer))
 		formats.Go(func() error { return formatKafka(ctx, classpath, data+".properties", settings) })
 		nodes = append(nodes, &harness.Proc{Name: name, Log: data + ".log", Env: []string{"CLASSPATH=" + classpath}, Args: []string{
-			maven.Java21(), "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-Djava.net.preferIPv4Stack=true", "-Dlog4j2.level=INFO", "kafka.Kafka", data + ".properties",
+			maven.Java21(), "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-Djava.net.preferIPv4Stack=true", "-Dlog4j2.level=INFO", "kafka.Kafka",
+			data + ".properties",
 		}})
 	}
 	if err := formats.Wait(); err != nil {
@@ -81,7 +83,8 @@ func formatKafka(ctx context.Context, classpath, file, settings string) error {
 	if err := os.WriteFile(file, []byte(settings), 0o644); err != nil {
 		return err
 	}
-	format := exec.CommandContext(ctx, maven.Java21(), "-XX:TieredStopAtLevel=1", "-cp", classpath, "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", file)
+	format := exec.CommandContext(ctx, maven.Java21(), "-XX:TieredStopAtLevel=1", "-cp", classpath, "kafka.tools.StorageTool",
+		"format", "-t", clusterID, "-c", file)
 	if out, err := format.CombinedOutput(); err != nil {
 		return fmt.Errorf("format Kafka's storage: %w\n%s", err, out)
 	}

@@ -102,7 +102,8 @@ func (r *Running) run(ctx context.Context, procs []*harness.Proc, ready string) 
 func (r *Running) addresses() (outer, inner []string, err error) {
 	all := make([]string, 2*r.options.Copies)
 	for i := range all {
-		if all[i], err = harness.FreeAddr(); err != nil {
+		all[i], err = harness.FreeAddr()
+		if err != nil {
 			return nil, nil, err
 		}
 	}

@@ -16,7 +16,8 @@ const PulsarVersion = "5.0.1"
 func Pulsar() *Peer {
 	return &Peer{
 		Version: PulsarVersion, Warm: time.Minute, start: startPulsar,
-		About: "Broker and bookies share one JVM with a heap of 2 GiB, and journalSyncData is true. Of three bookies, all get an entry and two confirm it.",
+		About: "Broker and bookies share one JVM with a heap of 2 GiB, and journalSyncData is true. Of three bookies, all get an " +
+			"entry and two confirm it.",
 		Fetch: func(ctx context.Context, cache string) (string, error) {
 			return realpulsar.Fetch(ctx, PulsarVersion, cache)
 		},

@@ -100,7 +100,8 @@ func topOf(p *profile.Profile) *Top {
 				stack = append(stack, line.Function.Name)
 			}
 		}
-		if total += s.Value[0]; len(stack) == 0 {
+		total += s.Value[0]
+		if len(stack) == 0 {
 			continue
 		}
 		ours := slices.IndexFunc(stack, func(f string) bool { return strings.HasPrefix(f, "geminga/") })
@@ -114,7 +115,9 @@ func topOf(p *profile.Profile) *Top {
 }
 
 func largest(samples map[string]int64, total int64) (rows []Row) {
-	names := slices.SortedFunc(maps.Keys(samples), func(a, b string) int { return cmp.Or(cmp.Compare(samples[b], samples[a]), cmp.Compare(a, b)) })
+	names := slices.SortedFunc(maps.Keys(samples), func(a, b string) int {
+		return cmp.Or(cmp.Compare(samples[b], samples[a]), cmp.Compare(a, b))
+	})
 	for _, name := range names[:min(len(names), topRows)] {
 		short := name
 		if from, to := strings.IndexByte(name, '['), strings.LastIndexByte(name, ']'); from >= 0 && to > from {

@@ -1,6 +1,7 @@
 // Package pulsarperf runs a scenario with pulsar-perf, the tool of Pulsar's Java client, in place of package load.
 //
-// One JVM produces and one consumes. The topic's counters say how many messages passed. Payloads are not checked, only their number.
+// One JVM produces and one consumes. The topic's counters say how many messages passed. Payloads are not checked, only their
+// number.
 package pulsarperf
 
 import (
@@ -29,11 +30,13 @@ import (
 var pom []byte
 
 // Note says how its figures differ from the others.
-const Note = "The load is pulsar-perf " + peers.PulsarVersion + ". It has no end-to-end latency without its warm-up, and only the number of messages is checked."
+const Note = "The load is pulsar-perf " + peers.PulsarVersion +
+	". It has no end-to-end latency without its warm-up, and only the number of messages is checked."
 
 // Fetch returns the tool's classpath. It needs Maven.
 func Fetch(ctx context.Context, cache string) (string, error) {
-	return maven.Classpath(ctx, filepath.Join(cache, "pulsar-perf-"+peers.PulsarVersion), pom, "-Dpulsar.version="+peers.PulsarVersion)
+	return maven.Classpath(ctx, filepath.Join(cache, "pulsar-perf-"+peers.PulsarVersion), pom,
+		"-Dpulsar.version="+peers.PulsarVersion)
 }
 
 // Options are those of a load, of which the session and restarts are not used.
@@ -71,17 +74,20 @@ func (r *run) phases(ctx context.Context, res *load.Result) error {
 	if err != nil {
 		return err
 	}
-	r.producer, r.consumer = r.tool(classpath, "produce", produceFlags(r.Scenario)), r.tool(classpath, "consume", consumeFlags(r.Scenario))
+	r.producer, r.consumer = r.tool(classpath, "produce", produceFlags(r.Scenario)), r.tool(classpath, "consume",
+		consumeFlags(r.Scenario))
 	defer r.producer.Kill()
 	defer r.consumer.Kill()
 	// The subscription comes first, so that the two may start together.
-	if err := errors.Join(r.rest(ctx, http.MethodPut, "", nil), r.rest(ctx, http.MethodPut, "/subscription/"+subscription, nil)); err != nil {
+	if err := errors.Join(r.rest(ctx, http.MethodPut, "", nil),
+		r.rest(ctx, http.MethodPut, "/subscription/"+subscription, nil)); err != nil {
 		return err
 	}
 	if err := errors.Join(r.consumer.Start(), r.producer.Start()); err != nil {
 		return err
 	}
-	if err := errors.Join(r.consumer.WaitLogged(ctx, "Start receiving"), r.producer.WaitLogged(ctx, "Created producers")); err != nil {
+	if err := errors.Join(r.consumer.WaitLogged(ctx, "Start receiving"),
+		r.producer.WaitLogged(ctx, "Created producers")); err != nil {
 		return err
 	}
 	if err := lifetime.Pause(ctx, r.Scenario.Warmup); err != nil {
@@ -96,7 +102,8 @@ func (r *run) phases(ctx context.Context, res *load.Result) error {
 	_ = r.producer.Term(r.Scenario.Timeout)
 	produced, _ := os.ReadFile(r.producer.Log)
 	consumed, _ := os.ReadFile(r.consumer.Log)
-	if res.Publish, res.Check.Delivered, err = summary(string(produced), string(consumed)); err == nil && res.Check.Delivered != stored {
+	res.Publish, res.Check.Delivered, err = summary(string(produced), string(consumed))
+	if err == nil && res.Check.Delivered != stored {
 		err = fmt.Errorf("the topic took %d messages, and the consumers got %d", stored, res.Check.Delivered)
 	}
 	return err
@@ -116,7 +123,8 @@ func (r *run) measure(ctx context.Context, res *load.Result) (int64, error) {
 		return 0, err
 	}
 	generators := host.NewMeter(r.producer.PID(), r.consumer.PID())
-	start, before, generated, switches, stolen := time.Now(), r.Servers.Read(), generators.Read(), r.Servers.Switches(), host.Stolen()
+	start, before, generated, switches, stolen := time.Now(), r.Servers.Read(), generators.Read(),
+		r.Servers.Switches(), host.Stolen()
 	if err := lifetime.Pause(ctx, r.Scenario.Duration); err != nil {
 		return 0, err
 	}
@@ -128,7 +136,8 @@ func (r *run) measure(ctx context.Context, res *load.Result) (int64, error) {
 	after := r.Servers.Read()
 	res.Messages, res.Seconds = last.Out-first.Out, time.Since(start).Seconds()
 	res.CPU, res.SystemShare = (after.CPU - before.CPU).Seconds(), after.SystemShareSince(before)
-	res.Switches, res.Stolen, res.GeneratorCPU = r.Servers.Switches()-switches, host.Stolen()-stolen, (generators.Read().CPU - generated.CPU).Seconds()
+	res.Switches, res.Stolen, res.GeneratorCPU = r.Servers.Switches()-switches, host.Stolen()-stolen,
+		(generators.Read().CPU - generated.CPU).Seconds()
 	res.Events, res.Series.MemoryMiB = stopCounting(), []float64{float64(after.Resident >> 20)}
 	res.Behind = float64(res.Messages) < 0.9*float64(r.Scenario.Rate)*res.Seconds
 	if res.Messages == 0 {

@@ -33,7 +33,8 @@ func (r *run) tool(classpath, command, flags string) *harness.Proc {
 
 func produceFlags(s *scenario.Scenario) string {
 	const unlimited = 100_000_000
-	flags := fmt.Sprintf("--size %d --rate %d --num-producers %d --max-connections %d --max-outstanding %d --warmup-time %v --exit-on-failure",
+	flags := fmt.Sprintf(
+		"--size %d --rate %d --num-producers %d --max-connections %d --max-outstanding %d --warmup-time %v --exit-on-failure",
 		s.Size, cmp.Or(s.Rate, unlimited), s.Producers, s.Clients(), s.Window/s.Producers, s.Warmup.Seconds())
 	if !s.Batching {
 		flags += " --disable-batching"
@@ -45,7 +46,8 @@ func produceFlags(s *scenario.Scenario) string {
 }
 
 func consumeFlags(s *scenario.Scenario) string {
-	return fmt.Sprintf("--subscriptions %s --subscription-type %s --num-consumers %d --max-connections %[3]d --receiver-queue-size %d",
+	return fmt.Sprintf(
+		"--subscriptions %s --subscription-type %s --num-consumers %d --max-connections %[3]d --receiver-queue-size %d",
 		subscription, s.Type, s.Consumers, cmp.Or(s.ReceiverQueue, 1000))
 }
 

@@ -35,11 +35,19 @@ func example() *Report {
 
 func TestGoalsFollowTheData(t *testing.T) {
 	for want, change := range map[string]func(*Report){
-		"15× (5–40) met; 4 ms not met; 90 % met; 45 % not met; ":         func(*Report) {},
-		"10× (5–20) invalid; 4 ms invalid; 90 % invalid; 45 % invalid; ": func(r *Report) { r.Sections[0].Targets[0].Runs[0].Invalid = "lost" },
-		"15× (5–40) not met; 4 ms not met; 90 % not met; 45 % not met; ": func(r *Report) { r.Sections[0].Targets[0].Runs[0].Behind = true },
-		"– not measured; 4 ms not met; 90 % met; 45 % not met; ":         func(r *Report) { r.Sections[0].Targets[1].Runs[0].Invalid = "lost" },
-		"– not measured; 4 ms not met; – not measured; – not measured; ": func(r *Report) { r.Disk, r.Sections[0].Targets[1].Kind = nil, "kafka" },
+		"15× (5–40) met; 4 ms not met; 90 % met; 45 % not met; ": func(*Report) {},
+		"10× (5–20) invalid; 4 ms invalid; 90 % invalid; 45 % invalid; ": func(r *Report) {
+			r.Sections[0].Targets[0].Runs[0].Invalid = "lost"
+		},
+		"15× (5–40) not met; 4 ms not met; 90 % not met; 45 % not met; ": func(r *Report) {
+			r.Sections[0].Targets[0].Runs[0].Behind = true
+		},
+		"– not measured; 4 ms not met; 90 % met; 45 % not met; ": func(r *Report) {
+			r.Sections[0].Targets[1].Runs[0].Invalid = "lost"
+		},
+		"– not measured; 4 ms not met; – not measured; – not measured; ": func(r *Report) {
+			r.Disk, r.Sections[0].Targets[1].Kind = nil, "kafka"
+		},
 	} {
 		r, got := example(), ""
 		change(r)
@@ -78,7 +86,8 @@ func TestTargetsShareTheAxes(t *testing.T) {
 
 func TestSaveAndDrawAgain(t *testing.T) {
 	r, dir := example(), t.TempDir()
-	r.Sections[0].Targets[1].Runs[0].Invalid = "open /home/somebody/x.log at http://localhost:1/a/b [/home/somebody/y] dir:/home/somebody/z file:///home/somebody/w"
+	r.Sections[0].Targets[1].Runs[0].Invalid = "open /home/somebody/x.log at http://localhost:1/a/b [/home/somebody/y] " +
+		"dir:/home/somebody/z file:///home/somebody/w"
 	if err := r.Save(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -86,12 +95,18 @@ func TestSaveAndDrawAgain(t *testing.T) {
 	if err == nil {
 		err = again.Draw(dir + "/again.html")
 	}
-	read := func(name string) string { b, _ := os.ReadFile(dir + "/" + name); return string(b) }
+	read := func(name string) string {
+		b, _ := os.ReadFile(dir + "/" + name)
+		return string(b)
+	}
 	page := read("report.html")
 	if err != nil || page != read("again.html") {
 		t.Errorf("the page from the JSON differs: %v", err)
 	}
-	for _, want := range []string{"Incomplete", "Invalid: s, &lt;script&gt;", "open x.log at http://localhost:1/a/b", "not compared", "not run: no schemas", "<svg", "keep running"} {
+	for _, want := range []string{
+		"Incomplete", "Invalid: s, &lt;script&gt;", "open x.log at http://localhost:1/a/b", "not compared", "not run: no schemas",
+		"<svg", "keep running",
+	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)
 		}

@@ -120,7 +120,8 @@ func (r *Report) PrintStandings(out io.Writer) {
 			fmt.Fprintln(w, "\nscenario\tmessages/s\tp99, ms\tCPU\tfloor\tPulsar ÷ ours\tgoal\tpeers\tbehind in")
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%v\t%d\t%v\n",
-			s.Scenario+s.Client, s.Rate.Value, s.P99.Value, s.CPU.Value, s.Floor.Value, s.Pulsar.Value, s.Goal, len(s.Compared), s.Verdict())
+			s.Scenario+s.Client, s.Rate.Value, s.P99.Value, s.CPU.Value, s.Floor.Value, s.Pulsar.Value, s.Goal,
+			len(s.Compared), s.Verdict())
 	}
 	_ = w.Flush()
 }

@@ -18,8 +18,11 @@ func TestStandingsNameWhoIsAhead(t *testing.T) {
 	for want, change := range map[string]func(*Section){
 		"15× 10×: met, nowhere":             func(*Section) {},
 		"15× 10×: met, rate 100k: P (200k)": quicker,
-		"15× 10×: met, p99 4: P (3)":        func(s *Section) { s.Scenario.Rate = 1; quicker(s) },
-		"0.5× 10×: not met, CPU 2: P (1)":   func(s *Section) { s.Targets[1].Runs[0].CPU, s.Targets[1].Runs[1].CPU = 1, 1 },
+		"15× 10×: met, p99 4: P (3)": func(s *Section) {
+			s.Scenario.Rate = 1
+			quicker(s)
+		},
+		"0.5× 10×: not met, CPU 2: P (1)": func(s *Section) { s.Targets[1].Runs[0].CPU, s.Targets[1].Runs[1].CPU = 1, 1 },
 		"15× 10×: met, catching up 3: P (1.5)": func(s *Section) {
 			s.Targets[0].Runs[0].CatchUp, s.Targets[1].Runs[0].CatchUp = []float64{3}, []float64{1.5}
 		},

@@ -171,6 +171,8 @@ func (r *Report) DiskText() string {
 		return "not measured"
 	}
 	rates := r.diskRates()
-	return fmt.Sprintf("Synced writes of 4 MiB: %v MB/s to a fresh file, %v to an overwritten one. A lone synced write of 4 KiB: p50 %s ms, p99 %s ms, %s µs of CPU.",
-		cellOf(rates[0].rate, ""), cellOf(rates[1].rate, ""), number(r.Disk.Lone.At(50)), number(r.Disk.Lone.At(99)), number(r.Disk.LoneCPU))
+	return fmt.Sprintf("Synced writes of 4 MiB: %v MB/s to a fresh file, %v to an overwritten one. A lone synced write of 4 KiB: "+
+		"p50 %s ms, p99 %s ms, %s µs of CPU.",
+		cellOf(rates[0].rate, ""), cellOf(rates[1].rate, ""), number(r.Disk.Lone.At(50)), number(r.Disk.Lone.At(99)),
+		number(r.Disk.LoneCPU))
 }

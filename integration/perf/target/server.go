@@ -100,7 +100,8 @@ func (s *Server) start(ctx context.Context, t *Target, cpus host.CPUs) error {
 	if err != nil {
 		return err
 	}
-	if s.Address, err = addressOf(c, t.Protocol, s.scenario.Secure); err != nil {
+	s.Address, err = addressOf(c, t.Protocol, s.scenario.Secure)
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -127,7 +128,9 @@ func (s *Server) start(ctx context.Context, t *Target, cpus host.CPUs) error {
 func addressOf(c *harness.Cluster, protocol string, secure bool) (driver.Address, error) {
 	switch {
 	case secure:
-		return driver.Address{URL: c.ServiceURL(), TrustFile: c.Secret("clients/ca.pem"), TokenFile: c.Secret("clients/admin.token")}, nil
+		return driver.Address{
+			URL: c.ServiceURL(), TrustFile: c.Secret("clients/ca.pem"), TokenFile: c.Secret("clients/admin.token"),
+		}, nil
 	case protocol != "kafka":
 		return driver.Address{URL: c.ServiceURL(), Admin: "http://" + c.Brokers[0].HTTP}, nil
 	}

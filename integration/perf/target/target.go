@@ -110,7 +110,8 @@ func (t *Target) set(option string) (err error) {
 	case slices.Contains([]string{"rounds", "variants", "goals"}, section):
 		err = errors.New("this is the same for all targets: use --set")
 	case t.Bin != "" && key == "protocol":
-		if t.Protocol = value; value != "pulsar" && value != "kafka" {
+		t.Protocol = value
+		if value != "pulsar" && value != "kafka" {
 			err = errors.New("a build speaks pulsar or kafka")
 		}
 	case t.Bin != "":
@@ -135,7 +136,8 @@ func (t *Target) describe(key, value string) (err error) {
 	case "warm":
 		t.Warm, err = time.ParseDuration(value)
 	case "cluster":
-		if _, err := fmt.Sscanf(value+"\n", "%d+%d\n", &t.cluster.Brokers, &t.cluster.Bookies); err != nil || min(t.cluster.Brokers, t.cluster.Bookies) < 1 {
+		if _, err := fmt.Sscanf(value+"\n", "%d+%d\n", &t.cluster.Brokers, &t.cluster.Bookies); err != nil ||
+			min(t.cluster.Brokers, t.cluster.Bookies) < 1 {
 			return errors.New("it must be BROKERS+BOOKIES, such as 3+3")
 		}
 	case "pid":

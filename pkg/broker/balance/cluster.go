@@ -73,7 +73,9 @@ func newCluster(reports []Report, o Options) *cluster {
 	var cores float64
 	for i := range reports {
 		r := &reports[i]
-		b := &broker{Report: r, cores: float64(max(r.Cores, 1)), load: [measures]float64{r.Traffic(), float64(r.Topics)}, usage: r.Usage}
+		b := &broker{
+			Report: r, cores: float64(max(r.Cores, 1)), load: [measures]float64{r.Traffic(), float64(r.Topics)}, usage: r.Usage,
+		}
 		for j := range r.Bundles {
 			if !r.Bundles[j].Pinned {
 				b.bundles = append(b.bundles, &placed{Bundle: &r.Bundles[j], from: b, at: b})

@@ -7,7 +7,9 @@ import (
 	"testing"
 )
 
-var usual = Options{Tolerance: 0.1, MinTraffic: 100, Overloaded: 0.85, Shed: true, ShedHits: 3, Split: true, SplitHits: 3, MaxSplits: 10}
+var usual = Options{
+	Tolerance: 0.1, MinTraffic: 100, Overloaded: 0.85, Shed: true, ShedHits: 3, Split: true, SplitHits: 3, MaxSplits: 10,
+}
 
 // model is a cluster that carries out every order.
 type model struct {
@@ -48,7 +50,9 @@ func fixed(t *testing.T, brokers ...[]float64) *model {
 	m := newModel(t, 0, len(brokers), 0, nil)
 	for owner, rates := range brokers {
 		for _, rate := range rates {
-			m.bundles = append(m.bundles, &modelBundle{key: fmt.Sprint(len(m.bundles)), owner: owner, topics: []Topic{{Rates: Rates{Messages: rate}}}})
+			m.bundles = append(m.bundles, &modelBundle{
+				key: fmt.Sprint(len(m.bundles)), owner: owner, topics: []Topic{{Rates: Rates{Messages: rate}}},
+			})
 		}
 	}
 	return m
@@ -94,7 +98,9 @@ func (m *model) run(rounds int) (all []Order) {
 func (m *model) split(b *modelBundle, why Reason) (parts []*modelBundle) {
 	at := SplitFor(why, b.topics)
 	for i := range len(at) + 1 {
-		topics := slices.DeleteFunc(slices.Clone(b.topics), func(t Topic) bool { return i > 0 && t.Hash < at[i-1] || i < len(at) && t.Hash >= at[i] })
+		topics := slices.DeleteFunc(slices.Clone(b.topics), func(t Topic) bool {
+			return i > 0 && t.Hash < at[i-1] || i < len(at) && t.Hash >= at[i]
+		})
 		if len(topics) == 0 || len(at) == 0 {
 			m.t.Fatalf("a split of %v at %v separates nothing", b.topics, at)
 		}

@@ -61,7 +61,8 @@ func TestNoFlapping(t *testing.T) {
 		m.run(30)
 		moves := map[string]int{}
 		for _, o := range m.run(50) {
-			if moves[o.Bundle]++; moves[o.Bundle] > 2 {
+			moves[o.Bundle]++
+			if moves[o.Bundle] > 2 {
 				t.Fatalf("a third time: %+v", o)
 			}
 		}
@@ -166,7 +167,9 @@ func TestBrokerAtItsLimitOfTopicsGetsNoMore(t *testing.T) {
 }
 
 func TestSplitsAtLimits(t *testing.T) {
-	for why, limits := range map[Reason]Limits{MaxTraffic: {Rates: Rates{Messages: 300}}, MaxTopics: {Topics: 30}, MaxSessions: {Sessions: 60}} {
+	for why, limits := range map[Reason]Limits{
+		MaxTraffic: {Rates: Rates{Messages: 300}}, MaxTopics: {Topics: 30}, MaxSessions: {Sessions: 60},
+	} {
 		m := newModel(t, 1, 2, 1, times(100, 10))
 		m.opts.Shed, m.limits = false, limits
 		if early, orders := m.run(2), m.settle(); len(early) > 0 || len(m.bundles) != 4 || orders[0].Reason != why {
@@ -198,7 +201,8 @@ func TestReportsStaySmall(t *testing.T) {
 	}
 	for factor, want := range map[float64]bool{1.05: false, 1.2: true, 0.8: true} {
 		next := r
-		if next.Messages *= factor; next.Differs(&r, 0.1) != want {
+		next.Messages *= factor
+		if next.Differs(&r, 0.1) != want {
 			t.Errorf("%v times the traffic differs: %t", factor, !want)
 		}
 	}

@@ -75,8 +75,12 @@ type Options struct {
 }
 
 // New returns one that does nothing before run.
-func New(o Options, meta *metastore.Store, namespaces *catalog.Namespaces, owners *ownership.Owners, topics *serving.Registry) *Balancer {
-	l := &Balancer{self: &o, log: o.Logger, life: meta.Life, meta: meta, owners: owners, topics: topics, newPlan: make(chan struct{}, 1)}
+func New(
+	o Options, meta *metastore.Store, namespaces *catalog.Namespaces, owners *ownership.Owners, topics *serving.Registry,
+) *Balancer {
+	l := &Balancer{
+		self: &o, log: o.Logger, life: meta.Life, meta: meta, owners: owners, topics: topics, newPlan: make(chan struct{}, 1),
+	}
 	l.Mover = &Mover{opts: &o, log: o.Logger, meta: meta, namespaces: namespaces, owners: owners, topics: topics, load: l}
 	l.Bundles = &Bundles{meta, namespaces, owners.Lookups, owners.Brokers, l, l.Mover}
 	l.mu.reports = map[string]watchedReport{}

@@ -56,7 +56,9 @@ func (f *fleet) join(id string, change ...func(*brokertest.Options)) *brokertest
 
 // joinOld adds a member that reports nothing.
 func (f *fleet) joinOld() {
-	f.members.Set(append(slices.Clone(f.members.Brokers()), ownership.Member{ID: "old", Incarnation: "1", Addresses: ownership.Addresses{ServiceURL: "pulsar://old"}})...)
+	f.members.Set(append(slices.Clone(f.members.Brokers()), ownership.Member{
+		ID: "old", Incarnation: "1", Addresses: ownership.Addresses{ServiceURL: "pulsar://old"},
+	})...)
 }
 
 func (f *fleet) forget(id string) {
@@ -90,7 +92,8 @@ func (f *fleet) traffic(seconds int, rates ...int64) {
 }
 
 func (f *fleet) move(from *brokertest.Broker, to string) {
-	brokertest.Steps(f.t, from.Services().Bundles.UnloadBundle(f.t.Context(), brokertest.Parse(f.t, brokertest.Name(0)).NamespaceName(), brokertest.WholeRange, to), nil)
+	brokertest.Steps(f.t, from.Services().Bundles.UnloadBundle(f.t.Context(),
+		brokertest.Parse(f.t, brokertest.Name(0)).NamespaceName(), brokertest.WholeRange, to), nil)
 }
 
 // arrives opens a producer without a lookup.
@@ -117,7 +120,8 @@ func TestMoveTellsTheNextOwner(t *testing.T) {
 		k.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1})
 		deaf := f.join("b", func(o *brokertest.Options) { o.Watch = func(context.Context, string, func([]metadata.Item, bool)) {} })
 		q := f.client(deaf)
-		if e := q.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, 1, "")); e.GetError() != pulsarpb.ServerError_ServiceNotReady {
+		e := q.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, 1, ""))
+		if e.GetError() != pulsarpb.ServerError_ServiceNotReady {
 			t.Errorf("before the move: %v", e)
 		}
 		f.cluster.Delay(0, 10*time.Millisecond)
@@ -151,7 +155,8 @@ func TestMoveTellsOnlyAddressesThatWork(t *testing.T) {
 		p := f.client(b)
 		p.Producer(brokertest.Name(1), 1, "")
 		failing := func(context.Context) error { return metastore.ErrUnreachable }
-		brokertest.Steps(t, b.Balancer.Mover.UnloadTo(t.Context(), b.Owners.All()[0], a.Owners.Live()[0], failing), metastore.ErrUnreachable)
+		brokertest.Steps(t, b.Balancer.Mover.UnloadTo(t.Context(), b.Owners.All()[0], a.Owners.Live()[0], failing),
+			metastore.ErrUnreachable)
 		sentTo(p, "")
 
 		p.Producer(brokertest.Name(1), 1, "")
@@ -231,7 +236,9 @@ func TestCoolDownOutlivesBrokers(t *testing.T) {
 		f.forget("b")
 		d, bundle := f.join("d"), c.Owners.All()[0]
 		moves := func(epoch uint64) bool {
-			plan, _ := json.Marshal(balancer.StoredPlan{Orders: []balance.Order{{Bundle: bundle.Key, Epoch: epoch, To: "d", Reason: balance.Traffic}}})
+			plan, _ := json.Marshal(balancer.StoredPlan{
+				Orders: []balance.Order{{Bundle: bundle.Key, Epoch: epoch, To: "d", Reason: balance.Traffic}},
+			})
 			f.cluster.Transact(metadata.Txn{}.Then(metadata.Put(metadata.LoadPlanKey, plan)))
 			brokertest.Elapse(time.Second)
 			return len(d.Owners.All()) == 1
@@ -292,7 +299,8 @@ func TestBusyLoopTellsSuccessorBeforeItCloses(t *testing.T) {
 		brokertest.Elapse(time.Millisecond)
 		go func() { closed <- a.Close(t.Context()) }()
 		sentTo(p, b.Self().ServiceURL)
-		if got := k.Expect(pulsarpb.BaseCommand_CLOSE_CONSUMER).CloseConsumer.GetAssignedBrokerServiceUrl(); got != b.Self().ServiceURL {
+		got := k.Expect(pulsarpb.BaseCommand_CLOSE_CONSUMER).CloseConsumer.GetAssignedBrokerServiceUrl()
+		if got != b.Self().ServiceURL {
 			t.Errorf("the consumer is sent to %q, want %q", got, b.Self().ServiceURL)
 		}
 		brokertest.Steps(t, <-closed, nil)
@@ -317,7 +325,9 @@ func TestGoClientIsToldAgainOfAClosingThatItMayHaveMissed(t *testing.T) {
 		withFleet(t, func(t *testing.T, f *fleet) {
 			a := f.join("a", brokertest.OneBundle)
 			p := brokertest.Pipe(t, a)
-			p.Send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_CONNECT.Enum(), Connect: &pulsarpb.CommandConnect{ClientVersion: &c.client}})
+			p.Send(&pulsarpb.BaseCommand{
+				Type: pulsarpb.BaseCommand_CONNECT.Enum(), Connect: &pulsarpb.CommandConnect{ClientVersion: &c.client},
+			})
 			p.Expect(pulsarpb.BaseCommand_CONNECTED)
 			p.Producer(brokertest.Name(1), 1, "")
 			p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1})

@@ -46,7 +46,8 @@ func (bs *Bundles) BundlesInUse(ctx context.Context, ns naming.NamespaceName) (r
 func (bs *Bundles) UnloadBundle(ctx context.Context, ns naming.NamespaceName, r catalog.Range, destination string) (err error) {
 	tr := &transfer{reason: ReasonAdmin, movedAt: time.Now().UnixMilli()}
 	if destination != "" {
-		if tr.to, err = bs.brokers.BrokerNamed(destination); err != nil {
+		tr.to, err = bs.brokers.BrokerNamed(destination)
+		if err != nil {
 			return fmt.Errorf("%w: %w", ownership.ErrBadDestination, err)
 		}
 		if report, _ := bs.load.reportOf(tr.to); report.Leaving {
@@ -70,7 +71,8 @@ const maxSplitPositions = 1000
 // set. The topics are closed in both cases, because an open topic keeps its epoch.
 func (bs *Bundles) SplitBundle(ctx context.Context, ns naming.NamespaceName, r catalog.Range, at []uint32, release bool) error {
 	if len(at) == 0 || len(at) > maxSplitPositions || slices.Min(at) <= r.Low || slices.Max(at) >= r.High {
-		return fmt.Errorf("%w: a split of %s takes 1 to %d positions between %d and %d", catalog.ErrBadBundle, r, maxSplitPositions, r.Low, r.High)
+		return fmt.Errorf("%w: a split of %s takes 1 to %d positions between %d and %d", catalog.ErrBadBundle, r,
+			maxSplitPositions, r.Low, r.High)
 	}
 	b, err := bs.lookups.AcquireBundle(ctx, ns, r)
 	if err != nil {

@@ -36,9 +36,13 @@ func (l *Balancer) lead(ctx context.Context) {
 	var state leadership
 	for jobs.Receive(ctx, time.After(l.opts.Load().ReportEvery)) {
 		o := l.opts.Load()
-		members := slices.DeleteFunc(l.owners.Live(), func(m ownership.Member) bool { r, _ := l.reportOf(m); return !r.Balances || r.Leaving })
+		members := slices.DeleteFunc(l.owners.Live(), func(m ownership.Member) bool {
+			r, _ := l.reportOf(m)
+			return !r.Balances || r.Leaving
+		})
 		leads := ownership.Candidate(metadata.LeftoversPrefix, members).ID == l.self.ID && l.owners.Settled()
-		if l.Counts.Leads.Store(leads); !leads {
+		l.Counts.Leads.Store(leads)
+		if !leads {
 			state = leadership{}
 			continue
 		}
@@ -104,7 +108,8 @@ func (l *Balancer) deleteReportsOfGone(ctx context.Context) {
 		delete(reports, metadata.BrokerLoadsPrefix+metadata.Escape(m.ID))
 	}
 	for key, r := range reports {
-		txn := metadata.Txn{}.If(key, r.version).Then(metadata.Delete(key), metadata.Delete(metadata.BundleLoadsPrefix+metadata.Escape(r.Broker)))
+		txn := metadata.Txn{}.If(key, r.version).Then(metadata.Delete(key),
+			metadata.Delete(metadata.BundleLoadsPrefix+metadata.Escape(r.Broker)))
 		if _, err := l.meta.Commit(ctx, txn); err != nil {
 			return // until the next round
 		}

@@ -80,7 +80,8 @@ func (m *loadMeter) sample(l *Balancer, o *LoadOptions) *loadSample {
 	heap := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	runtimemetrics.Read(heap)
 	out.memory = float64(heap[0].Value.Uint64())
-	out.total.Usage = max(o.CPUWeight*out.cpu/float64(out.total.Cores), o.MemoryWeight*out.memory/float64(max(1, heap[1].Value.Uint64())))
+	out.total.Usage = max(o.CPUWeight*out.cpu/float64(out.total.Cores),
+		o.MemoryWeight*out.memory/float64(max(1, heap[1].Value.Uint64())))
 	out.total.Usage = max(out.total.Usage, o.DirectMemoryWeight*l.self.BufferUsage())
 	return out
 }
@@ -88,7 +89,9 @@ func (m *loadMeter) sample(l *Balancer, o *LoadOptions) *loadSample {
 func (m *loadMeter) sampleTopics(loaded []*serving.Loaded, seconds, history float64) map[*ownership.Bundle][]balance.Topic {
 	byBundle, meters := map[*ownership.Bundle][]balance.Topic{}, make(map[string]*topicMeter, len(loaded))
 	for _, lt := range loaded {
-		counted := balance.Rates{Messages: float64(lt.In.Messages.Load() + lt.Out.Messages.Load()), Bytes: float64(lt.In.Bytes.Load() + lt.Out.Bytes.Load())}
+		counted := balance.Rates{
+			Messages: float64(lt.In.Messages.Load() + lt.Out.Messages.Load()), Bytes: float64(lt.In.Bytes.Load() + lt.Out.Bytes.Load()),
+		}
 		t := m.topics[lt.FullName]
 		switch {
 		case t == nil:
@@ -99,7 +102,9 @@ func (m *loadMeter) sampleTopics(loaded []*serving.Loaded, seconds, history floa
 		}
 		t.of, t.counted, meters[lt.FullName] = lt, counted, t
 		rates := balance.Rates{Messages: t.messages.rounded(), Bytes: t.bytes.rounded()}
-		byBundle[lt.Bundle] = append(byBundle[lt.Bundle], balance.Topic{Rates: rates, Hash: catalog.TopicHash(lt.FullName), Sessions: lt.Sessions()})
+		byBundle[lt.Bundle] = append(byBundle[lt.Bundle], balance.Topic{
+			Rates: rates, Hash: catalog.TopicHash(lt.FullName), Sessions: lt.Sessions(),
+		})
 	}
 	m.topics = meters
 	return byBundle

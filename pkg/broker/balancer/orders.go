@@ -31,7 +31,8 @@ func (l *Balancer) planChanged(items []metadata.Item, _ bool) {
 	}
 }
 
-// executePlans carries out the orders for this broker's bundles, one at a time, so that each keeps its clients waiting only briefly.
+// executePlans carries out the orders for this broker's bundles, one at a time, so that each keeps its clients waiting only
+// briefly.
 func (l *Balancer) executePlans(ctx context.Context) {
 	for jobs.Receive(ctx, l.newPlan) {
 		item, began := l.plan.Load(), time.Now()
@@ -49,7 +50,8 @@ func (l *Balancer) executePlans(ctx context.Context) {
 			}
 			if err := l.execute(ctx, b, order); err != nil {
 				l.Counts.Failed.Add(1)
-				l.log.Warn("order of the load balancer is not carried out", "bundle", b.Key, "to", order.To, "reason", order.Reason, "error", err)
+				l.log.Warn("order of the load balancer is not carried out", "bundle", b.Key, "to", order.To, "reason",
+					order.Reason, "error", err)
 			}
 		}
 		l.done.Store(item.Version)
@@ -79,7 +81,9 @@ func (l *Balancer) split(ctx context.Context, b *ownership.Bundle, tr *transfer)
 		return errOldBrokers
 	}
 	ns, r := ownership.BundleOfKey(b.Key)
-	all, err := jobs.Await(ctx, "bundles of "+ns.String(), func(done func(catalog.Boundaries, error)) { l.owners.Boundaries(ns, true, done) })
+	all, err := jobs.Await(ctx, "bundles of "+ns.String(), func(done func(catalog.Boundaries, error)) {
+		l.owners.Boundaries(ns, true, done)
+	})
 	if err != nil {
 		return err
 	}
@@ -87,7 +91,9 @@ func (l *Balancer) split(ctx context.Context, b *ownership.Bundle, tr *transfer)
 	if limit := l.opts.Load().MaxBundles; limit > 0 {
 		most = min(most, limit)
 	}
-	at := slices.DeleteFunc(balance.SplitFor(tr.reason, l.last.Load().bundles[b.Key].topics), func(hash uint32) bool { return hash >= r.High })
+	at := slices.DeleteFunc(balance.SplitFor(tr.reason, l.last.Load().bundles[b.Key].topics), func(hash uint32) bool {
+		return hash >= r.High
+	})
 	if at = at[:max(0, min(len(at), most-(len(all)-1)))]; len(at) == 0 {
 		return nil // the next report says that it cannot be split
 	}

@@ -53,7 +53,8 @@ func (l *Balancer) report(ctx context.Context) {
 	for ok := true; ok && !l.life.Leaving.Load(); ok = jobs.Receive(ctx, time.After(l.opts.Load().ReportEvery)) {
 		o, done := l.opts.Load(), l.done.Load()
 		sample := meter.sample(l, o)
-		if before := l.last.Swap(sample); !maps.EqualFunc(before.bundles, sample.bundles, func(a, b sampledBundle) bool { return a.Epoch == b.Epoch }) {
+		before := l.last.Swap(sample)
+		if !maps.EqualFunc(before.bundles, sample.bundles, func(a, b sampledBundle) bool { return a.Epoch == b.Epoch }) {
 			unsettled = settleSamples
 		}
 		if !l.owners.Clustered() {
@@ -61,7 +62,8 @@ func (l *Balancer) report(ctx context.Context) {
 		}
 		r := l.newReport(sample, done)
 		_, listed := l.reportOf(ownership.Member{ID: r.Broker, Incarnation: r.Incarnation})
-		if unsettled--; listed && unsettled < 0 && !r.replaces(&stored, time.Since(storedAt), o) {
+		unsettled--
+		if listed && unsettled < 0 && !r.replaces(&stored, time.Since(storedAt), o) {
 			continue
 		}
 		if err := l.store(ctx, r); err != nil {
@@ -74,7 +76,8 @@ func (l *Balancer) report(ctx context.Context) {
 
 // replaces reports whether r is worth storing. While there is traffic, each round of the leader gets new figures.
 func (r *storedReport) replaces(old *storedReport, age time.Duration, o *LoadOptions) bool {
-	return age >= o.ReportAtLeast || age >= o.Interval && r.Traffic() > 0 || r.Plan != old.Plan || r.Differs(&old.Report, o.ReportChange) ||
+	return age >= o.ReportAtLeast || age >= o.Interval && r.Traffic() > 0 || r.Plan != old.Plan ||
+		r.Differs(&old.Report, o.ReportChange) ||
 		!maps.EqualFunc(r.Hottest, old.Hottest, func(_, _ float64) bool { return true })
 }
 
@@ -111,7 +114,8 @@ func (l *Balancer) store(ctx context.Context, r storedReport) error {
 	r.Bundles, r.Hottest = nil, nil
 	brief, _ := json.Marshal(r) // a part of what has been encoded
 	id := metadata.Escape(r.Broker)
-	txn := metadata.Txn{}.Then(metadata.Put(metadata.BrokerLoadsPrefix+id, brief), metadata.Put(metadata.BundleLoadsPrefix+id, whole))
+	txn := metadata.Txn{}.Then(metadata.Put(metadata.BrokerLoadsPrefix+id, brief),
+		metadata.Put(metadata.BundleLoadsPrefix+id, whole))
 	_, err = l.meta.Commit(ctx, txn)
 	return err
 }
@@ -140,7 +144,10 @@ func (l *Balancer) reportOf(m ownership.Member) (storedReport, bool) {
 
 // allBrokersReport is true if every live broker reports its load, which shows that it understands splits.
 func (l *Balancer) allBrokersReport() bool {
-	silent := func(m ownership.Member) bool { _, ok := l.reportOf(m); return !ok }
+	silent := func(m ownership.Member) bool {
+		_, ok := l.reportOf(m)
+		return !ok
+	}
 	return l.owners.Settled() && !slices.ContainsFunc(l.owners.Live(), silent)
 }
 
@@ -160,7 +167,9 @@ func (l *Balancer) notLeaving(live []ownership.Member) (members []ownership.Memb
 	}
 	n := max(1, len(loads))
 	for _, m := range silent {
-		loads = append(loads, balance.Report{Broker: m.ID, Rates: balance.Rates{Messages: sum.Traffic() / float64(n)}, Topics: sum.Topics / n, Cores: sum.Cores / n})
+		loads = append(loads, balance.Report{
+			Broker: m.ID, Rates: balance.Rates{Messages: sum.Traffic() / float64(n)}, Topics: sum.Topics / n, Cores: sum.Cores / n,
+		})
 	}
 	return append(members, silent...), loads
 }
@@ -180,7 +189,9 @@ func (l *Balancer) fullReports(ctx context.Context, of []ownership.Member) (repo
 	items, err := l.meta.List(ctx, metadata.BundleLoadsPrefix)
 	for _, item := range items {
 		var r storedReport
-		if json.Unmarshal(item.Value, &r) == nil && slices.ContainsFunc(of, func(m ownership.Member) bool { return m.ID == r.Broker && m.Incarnation == r.Incarnation }) {
+		if json.Unmarshal(item.Value, &r) == nil && slices.ContainsFunc(of, func(m ownership.Member) bool {
+			return m.ID == r.Broker && m.Incarnation == r.Incarnation
+		}) {
 			reports = append(reports, r)
 		}
 	}

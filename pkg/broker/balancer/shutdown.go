@@ -46,7 +46,10 @@ func (bm *Mover) TransferAll(ctx context.Context) (rest []LeavingBundle) {
 			round.Go(func() { bm.moveBefore(ctx, closed, p) })
 		}
 		over := make(chan struct{})
-		bm.moving.Go(func() { round.Wait(); close(over) })
+		bm.moving.Go(func() {
+			round.Wait()
+			close(over)
+		})
 		jobs.Receive(spareCtx, over)
 	}
 	return slices.DeleteFunc(rest, func(p LeavingBundle) bool { return !bm.beginTransfer(p.Bundle, p.transfer, p.open) })
@@ -79,7 +82,9 @@ func (bm *Mover) chooseNextOwners(ctx context.Context) (all []LeavingBundle) {
 	var bundles []balance.Bundle
 	mine := bm.owners.All()
 	for _, b := range mine {
-		bundles = append(bundles, balance.Bundle{Key: b.Key, Rates: sample.bundles[b.Key].Rates, Topics: max(len(open[b]), len(b.Unopened()))})
+		bundles = append(bundles, balance.Bundle{
+			Key: b.Key, Rates: sample.bundles[b.Key].Rates, Topics: max(len(open[b]), len(b.Unopened())),
+		})
 	}
 	next := balance.Successors(bundles, loads, l.opts.Load().Options)
 	for _, b := range mine {
@@ -112,7 +117,8 @@ func (bm *Mover) ReleaseRest(ctx context.Context, rest []LeavingBundle) error {
 	for i, p := range rest {
 		bm.moving.Go(func() {
 			err := bm.recordMove(ctx, p.Bundle, p.transfer)
-			if bm.endTransfer(p.Bundle, p.transfer, err); !errors.Is(err, ownership.ErrMoved) {
+			bm.endTransfer(p.Bundle, p.transfer, err)
+			if !errors.Is(err, ownership.ErrMoved) {
 				errs[i] = err
 			}
 		})

@@ -35,7 +35,8 @@ type topicRecords struct {
 
 func (c *Catalog) topicRecords(ctx context.Context, name naming.TopicName) (r topicRecords, err error) {
 	r.name = name
-	if r.stored, err = c.meta.Has(ctx, topic.Key(name)); err == nil {
+	r.stored, err = c.meta.Has(ctx, topic.Key(name))
+	if err == nil {
 		r.parent, err = c.partitioned(ctx, name.Partitioned())
 	}
 	return r, err
@@ -149,7 +150,8 @@ func (c *Catalog) PartitionsForClient(ctx context.Context, name naming.TopicName
 
 func (c *Catalog) partitionsOrCreate(ctx context.Context, name naming.TopicName, auto policy.AutoTopicCreation) (int, error) {
 	// As in Pulsar, dead letter and retry letter topics get no partitions.
-	partitions := auto.Type == policy.Partitioned && !strings.HasSuffix(name.Local, "-DLQ") && !strings.HasSuffix(name.Local, "-RETRY")
+	partitions := auto.Type == policy.Partitioned && !strings.HasSuffix(name.Local, "-DLQ") &&
+		!strings.HasSuffix(name.Local, "-RETRY")
 	if auto.Allow && !partitions && name.Partition < 0 {
 		return c.Partitions(ctx, name)
 	}

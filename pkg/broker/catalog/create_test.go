@@ -55,8 +55,10 @@ func TestNamesThatNobodyReads(t *testing.T) {
 
 		g.Partitions("own-partition-5", true)
 		g.Producer("own-partition-5", 21, "")
-		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, brokertest.Parse(t, "own"), 5), catalog.ErrStrayPartition, d.Catalog.CreatePartitions(ctx, brokertest.Parse(t, "own"), 6), nil)
-		brokertest.Steps(t, d.Topics.DeleteTopic(ctx, brokertest.Parse(t, "t"), true), nil, d.Topics.DeleteTopic(ctx, brokertest.Parse(t, "t"), true), catalog.ErrPartitioned)
+		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, brokertest.Parse(t, "own"), 5), catalog.ErrStrayPartition,
+			d.Catalog.CreatePartitions(ctx, brokertest.Parse(t, "own"), 6), nil)
+		brokertest.Steps(t, d.Topics.DeleteTopic(ctx, brokertest.Parse(t, "t"), true), nil,
+			d.Topics.DeleteTopic(ctx, brokertest.Parse(t, "t"), true), catalog.ErrPartitioned)
 	})
 }
 
@@ -68,7 +70,8 @@ func TestPartitionsInheritSubscriptions(t *testing.T) {
 		d, ctx, whole := g.Broker.Services(), g.T.Context(), brokertest.Parse(t, "t")
 		subscribe := func(partition int) {
 			for i := range many {
-				brokertest.Steps(t, d.Subscriptions.CreateSubscription(ctx, whole.WithPartition(partition), fmt.Sprint(i), serving.MessageID{Ledger: -1, Entry: -1}, nil), nil)
+				brokertest.Steps(t, d.Subscriptions.CreateSubscription(ctx, whole.WithPartition(partition), fmt.Sprint(i),
+					serving.MessageID{Ledger: -1, Entry: -1}, nil), nil)
 			}
 		}
 		inherits := func(partition int) {
@@ -77,17 +80,20 @@ func TestPartitionsInheritSubscriptions(t *testing.T) {
 			g.Cluster.UnknownNext(bookietest.Commit, 1)
 			g.Producer(n.String(), id, "")
 			g.Publish(id, 0, "early")
-			if st, err := d.Topics.TopicStats(ctx, n); err != nil || len(st.Subscriptions) != many || st.Subscriptions["7"].MsgBacklog != 1 {
+			st, err := d.Topics.TopicStats(ctx, n)
+			if err != nil || len(st.Subscriptions) != many || st.Subscriptions["7"].MsgBacklog != 1 {
 				t.Errorf("partition %d: %d subscriptions, %v", partition, len(st.Subscriptions), err)
 			}
 		}
 		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, whole, 2), nil)
 		subscribe(0)
-		brokertest.Steps(t, d.Subscriptions.CreateSubscription(ctx, whole.WithPartition(1), "its own", serving.MessageID{}, nil), nil, d.Topics.DeleteTopic(ctx, whole.WithPartition(1), false), nil)
+		brokertest.Steps(t, d.Subscriptions.CreateSubscription(ctx, whole.WithPartition(1), "its own", serving.MessageID{}, nil), nil,
+			d.Topics.DeleteTopic(ctx, whole.WithPartition(1), false), nil)
 		subscribe(1)
 		brokertest.Steps(t, d.Topics.DeleteTopic(ctx, whole.WithPartition(0), false), nil)
 		inherits(0)
-		brokertest.Steps(t, d.Catalog.UpdatePartitions(ctx, whole, 3), nil, d.Subscriptions.CreateSubscription(ctx, whole.WithPartition(0), "later, its own", serving.MessageID{}, nil), nil)
+		brokertest.Steps(t, d.Catalog.UpdatePartitions(ctx, whole, 3), nil,
+			d.Subscriptions.CreateSubscription(ctx, whole.WithPartition(0), "later, its own", serving.MessageID{}, nil), nil)
 		inherits(2)
 	})
 }
@@ -96,12 +102,13 @@ func TestPartitionsInheritSubscriptions(t *testing.T) {
 func TestNoPartitionsDuringADeletion(t *testing.T) {
 	brokertest.OnStage(t, nil, func(g *brokertest.Stage) {
 		d, ctx, failed := g.Broker.Services(), g.T.Context(), errors.New("failed")
-		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, brokertest.Parse(t, "t"), 1), nil, d.Catalog.DeletePartitions(ctx, brokertest.Parse(t, "t"), func(p naming.TopicName) error {
-			if code := g.Refusal(p.String()); code != pulsarpb.ServerError_ServiceNotReady {
-				t.Errorf("told %v", code)
-			}
-			return failed
-		}), failed)
+		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, brokertest.Parse(t, "t"), 1), nil,
+			d.Catalog.DeletePartitions(ctx, brokertest.Parse(t, "t"), func(p naming.TopicName) error {
+				if code := g.Refusal(p.String()); code != pulsarpb.ServerError_ServiceNotReady {
+					t.Errorf("told %v", code)
+				}
+				return failed
+			}), failed)
 		g.Producer("t-partition-0", 2, "")
 
 		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, brokertest.Parse(t, "u"), 1), nil)
@@ -118,7 +125,8 @@ func TestNoAutoNamespaces(t *testing.T) {
 		if r := g.Lookup(n.String()); r.GetError() != pulsarpb.ServerError_TopicNotFound || g.Partitions(n.String(), true) != -1 {
 			t.Errorf("%v", r)
 		}
-		brokertest.Steps(t, d.Topics.CreateTopic(ctx, n), catalog.ErrNoNamespace, d.Catalog.CreatePartitions(ctx, n, 2), catalog.ErrNoNamespace,
+		brokertest.Steps(t, d.Topics.CreateTopic(ctx, n), catalog.ErrNoNamespace, d.Catalog.CreatePartitions(ctx, n, 2),
+			catalog.ErrNoNamespace,
 			d.Namespaces.CreateNamespace(ctx, n.NamespaceName(), nil), nil, d.Topics.CreateTopic(ctx, n), nil,
 			d.Topics.DeleteTopic(ctx, n, false), nil, d.Namespaces.DeleteNamespace(ctx, n.NamespaceName()), nil)
 		if code := g.Lookup(n.String()).GetError(); code != pulsarpb.ServerError_TopicNotFound {
@@ -131,9 +139,10 @@ func TestForcedDeletionRefusesNewTopics(t *testing.T) {
 	s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Rules.ForceDeleteNamespaces = true })
 	d, ctx, n := s.Services(), t.Context(), brokertest.Parse(t, brokertest.Name(1))
 	var meanwhile error
-	brokertest.Steps(t, d.Topics.CreateTopic(ctx, n), nil, d.ForceDeleter.ForceDeleteNamespace(ctx, n.NamespaceName(), func(naming.TopicName) error {
-		meanwhile = d.Topics.CreateTopic(ctx, n.WithLocal("new"))
-		return context.DeadlineExceeded
-	}), context.DeadlineExceeded)
+	brokertest.Steps(t, d.Topics.CreateTopic(ctx, n), nil,
+		d.ForceDeleter.ForceDeleteNamespace(ctx, n.NamespaceName(), func(naming.TopicName) error {
+			meanwhile = d.Topics.CreateTopic(ctx, n.WithLocal("new"))
+			return context.DeadlineExceeded
+		}), context.DeadlineExceeded)
 	brokertest.Steps(t, meanwhile, catalog.ErrDeleting, d.Topics.CreateTopic(ctx, n.WithLocal("new")), nil)
 }

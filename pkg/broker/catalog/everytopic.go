@@ -60,5 +60,7 @@ func recordsIn(stored, counts []metadata.Item) TopicRecords {
 func topicAt(key string) (naming.TopicName, bool) {
 	tenant, namespace, domain, local, ok := metadata.ParseTopicKey(key)
 	ns, err := naming.ParseNamespaceName(tenant + "/" + namespace)
-	return naming.TopicName{Domain: domain, Tenant: ns.Tenant, Cluster: ns.Cluster, Namespace: ns.Namespace}.WithLocal(local), ok && err == nil
+	return naming.TopicName{
+		Domain: domain, Tenant: ns.Tenant, Cluster: ns.Cluster, Namespace: ns.Namespace,
+	}.WithLocal(local), ok && err == nil
 }

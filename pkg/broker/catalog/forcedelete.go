@@ -47,7 +47,9 @@ func (f *ForceDeleter) ForceDeleteTenant(ctx context.Context, tenant string, rem
 
 // ForceDeleteNamespace removes a namespace with its topics. remove deletes one by force on its owner, and is called on many
 // goroutines at a time. A namespace without topics needs no permission.
-func (f *ForceDeleter) ForceDeleteNamespace(ctx context.Context, ns naming.NamespaceName, remove func(naming.TopicName) error) error {
+func (f *ForceDeleter) ForceDeleteNamespace(
+	ctx context.Context, ns naming.NamespaceName, remove func(naming.TopicName) error,
+) error {
 	if !f.config.rules.Load().ForceDeleteNamespaces {
 		if err := f.namespaces.DeleteNamespace(ctx, ns); !errors.Is(err, ErrNamespaceNotEmpty) {
 			return err

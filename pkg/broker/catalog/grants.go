@@ -61,10 +61,12 @@ func (c *Catalog) putGrants(ctx context.Context, key string, item metadata.Item,
 	r, err := decodeNamespace(item)
 	before, bad := policy.Decode(r.fields[fieldPolicies])
 	p, _ := policy.Decode(r.fields[fieldPolicies])
-	if edit(&p.Permissions); cmp.Or(err, bad) != nil || reflect.DeepEqual(before.Permissions, p.Permissions) {
+	edit(&p.Permissions)
+	if cmp.Or(err, bad) != nil || reflect.DeepEqual(before.Permissions, p.Permissions) {
 		return cmp.Or(err, bad)
 	}
-	if r.fields[fieldPolicies], err = withPolicies(r.fields[fieldPolicies], p); err != nil {
+	r.fields[fieldPolicies], err = withPolicies(r.fields[fieldPolicies], p)
+	if err != nil {
 		return err
 	}
 	return c.meta.Put(ctx, key, r.version, r.fields, metastore.ErrConflict)

@@ -47,7 +47,8 @@ func (c *Catalog) recordSubscriptions(ctx context.Context, whole naming.TopicNam
 	return err
 }
 
-// BeforeDeletion records the subscriptions that a partition shares with its first sibling, so that it gets them back if it is created again.
+// BeforeDeletion records the subscriptions that a partition shares with its first sibling, so that it gets them back if it is
+// created again.
 func (c *Catalog) BeforeDeletion(ctx context.Context, name naming.TopicName) error {
 	if name.Partition < 0 {
 		return nil
@@ -87,7 +88,8 @@ func cursorsNamed(cursors []metadata.Item, names []string) []metadata.Item {
 	})
 }
 
-// SubscriptionsOfPartitions returns the names of the durable subscriptions of a topic with n partitions, sorted. Those of replicators are left out.
+// SubscriptionsOfPartitions returns the names of the durable subscriptions of a topic with n partitions, sorted. Those of
+// replicators are left out.
 func (c *Catalog) SubscriptionsOfPartitions(ctx context.Context, name naming.TopicName, n int) ([]string, error) {
 	prefix := strings.TrimSuffix(metadata.CursorPrefix(topic.Key(name.WithPartition(0))), "0/")
 	cursors, err := c.meta.List(ctx, prefix)

@@ -43,7 +43,9 @@ func (c *liveConfig) effectivePolicies(topic, namespace policy.Policies) policy.
 		broker.AutoTopicCreation.Type, broker.AutoTopicCreation.Partitions = policy.Partitioned, new(int32(rules.DefaultPartitions))
 	}
 	inherited := topic.Globals().Over(namespace.Over(broker))
-	p := topic.WithOperatorsRetention(func() *policy.Retention { return cmp.Or(inherited.Retention, &c.opts.Retention) }).Over(inherited)
+	p := topic.WithOperatorsRetention(func() *policy.Retention {
+		return cmp.Or(inherited.Retention, &c.opts.Retention)
+	}).Over(inherited)
 	if o.ValidationEnforced { // cannot be turned off, as in Pulsar
 		p.SchemaValidation = new(true)
 	}

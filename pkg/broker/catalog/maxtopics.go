@@ -21,7 +21,8 @@ type topicCount struct {
 	counted time.Time
 }
 
-// recountWithin is how near to its limit a namespace must be for its topics to be listed at every creation. Otherwise once a second is enough.
+// recountWithin is how near to its limit a namespace must be for its topics to be listed at every creation. Otherwise once a
+// second is enough.
 const recountWithin = 100
 
 // withinTopicLimit calls create unless that many more topics or partitions would exceed maxTopicsPerNamespace.

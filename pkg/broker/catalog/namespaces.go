@@ -24,7 +24,8 @@ var (
 	ErrBadPolicies       = errors.New("policies must be a JSON object")
 )
 
-var errDeleted = fmt.Errorf("%w: it or its tenant has been deleted, and only an administrator can create it again", ErrNoNamespace)
+var errDeleted = fmt.Errorf("%w: it or its tenant has been deleted, and only an administrator can create it again",
+	ErrNoNamespace)
 
 // With allowAutoNamespaceCreation a namespace comes with its first topic. Its record holds its bundles and its policies. A
 // deleted namespace leaves its record with a mark, so that no client creates it again, and its owner records without owners:
@@ -234,7 +235,8 @@ func (n *Namespaces) createNamespace(ctx context.Context, ns naming.NamespaceNam
 		return err
 	}
 	r.unmark()
-	if r.fields[fieldPolicies], err = json.Marshal(p.all); err != nil {
+	r.fields[fieldPolicies], err = json.Marshal(p.all)
+	if err != nil {
 		return err
 	}
 	if p.bundles == nil {

@@ -105,7 +105,8 @@ func (n *Namespaces) freeBundles(ctx context.Context, ns naming.NamespaceName) e
 	}))
 }
 
-// refuseTopicsUntil keeps connected clients from creating their topics again during a deletion. The mark expires in case this broker dies.
+// refuseTopicsUntil keeps connected clients from creating their topics again during a deletion. The mark expires in case this
+// broker dies.
 func (n *Namespaces) refuseTopicsUntil(ctx context.Context, ns naming.NamespaceName, unix int64) error {
 	return n.meta.Retry(ctx, func(ctx context.Context) error {
 		r, err := n.existingNamespace(ctx, ns)

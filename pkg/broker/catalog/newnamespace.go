@@ -93,7 +93,8 @@ func bundlesIn(text json.RawMessage) (b Boundaries, _ error) {
 		}
 		b = append(b, uint32(hash))
 	}
-	if slices.Sort(b); b != nil && !b.valid() {
+	slices.Sort(b)
+	if b != nil && !b.valid() {
 		return nil, fmt.Errorf("%w: boundaries of bundles must differ, and reach from 0x00000000 to 0xffffffff", policy.ErrMalformed)
 	}
 	return b, nil

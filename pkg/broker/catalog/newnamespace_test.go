@@ -45,7 +45,8 @@ func TestPolicies(t *testing.T) {
 		`{"x":1}`: policy.ErrNotSupported,
 	} {
 		_, err := parsePolicies([]byte(text), "here")
-		if !errors.Is(err, want) || want == policy.ErrNotSupported && !strings.Contains(text, strings.TrimSuffix(strings.Fields(err.Error())[0], ":")) {
+		if !errors.Is(err, want) ||
+			want == policy.ErrNotSupported && !strings.Contains(text, strings.TrimSuffix(strings.Fields(err.Error())[0], ":")) {
 			t.Errorf("%s: %v, want %v", text, err, want)
 		}
 	}

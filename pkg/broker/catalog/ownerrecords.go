@@ -33,7 +33,9 @@ func DecodeOwner(item metadata.Item) (info metadata.OwnerInfo, _ error) {
 
 // putBoundaries stores the record of a namespace with new boundaries. The same transaction retires the old bundles, unless
 // their owners have changed meanwhile, and gives the new ones to their owner with an epoch above all of theirs.
-func (n *Namespaces) putBoundaries(ctx context.Context, ns naming.NamespaceName, record namespaceRecord, now Boundaries, owner ownerFunc) error {
+func (n *Namespaces) putBoundaries(
+	ctx context.Context, ns naming.NamespaceName, record namespaceRecord, now Boundaries, owner ownerFunc,
+) error {
 	old, bad := record.boundaries()
 	record.fields[fieldBundles] = now.stored()
 	value, err := json.Marshal(record.fields)
@@ -70,7 +72,9 @@ func noOwner(_ Range, epoch ledger.Epoch) json.RawMessage {
 }
 
 // Split adds boundaries to a namespace, unless it would then have more than most bundles.
-func (n *Namespaces) Split(ctx context.Context, ns naming.NamespaceName, at []uint32, most int, owner func(Range, ledger.Epoch) json.RawMessage) error {
+func (n *Namespaces) Split(
+	ctx context.Context, ns naming.NamespaceName, at []uint32, most int, owner func(Range, ledger.Epoch) json.RawMessage,
+) error {
 	return n.meta.Retry(ctx, func(ctx context.Context) error {
 		record, err := n.namespace(ctx, ns)
 		old, bad := record.boundaries()

@@ -84,7 +84,9 @@ func (c *Catalog) putPartitioned(ctx context.Context, txn metadata.Txn, name nam
 }
 
 // editPartitioned changes the record of a partitioned topic and returns it; ErrNoSuchTopic when there is none.
-func (c *Catalog) editPartitioned(ctx context.Context, name naming.TopicName, edit func(*partitioned) error) (p partitioned, err error) {
+func (c *Catalog) editPartitioned(
+	ctx context.Context, name naming.TopicName, edit func(*partitioned) error,
+) (p partitioned, err error) {
 	err = c.meta.Retry(ctx, func(ctx context.Context) (err error) {
 		if p, err = c.partitioned(ctx, name); err != nil || p.version == 0 {
 			return cmp.Or(err, fmt.Errorf("%s: %w", name, ErrNoSuchTopic))
@@ -139,7 +141,9 @@ func (c *Catalog) CreatePartitions(ctx context.Context, name naming.TopicName, p
 }
 
 // createPartitions commits further operations with the record.
-func (c *Catalog) createPartitions(ctx context.Context, name naming.TopicName, partitions int, further ...metadata.Operation) error {
+func (c *Catalog) createPartitions(
+	ctx context.Context, name naming.TopicName, partitions int, further ...metadata.Operation,
+) error {
 	if r, err := c.topicRecords(ctx, name); err != nil || r.stored || r.parent.version != 0 {
 		return cmp.Or(err, ErrTopicExists)
 	}
@@ -168,7 +172,8 @@ func (c *Catalog) createPartitions(ctx context.Context, name naming.TopicName, p
 		}
 	}
 	return c.withinTopicLimit(ctx, name, partitions-len(stored), func() error {
-		return c.putPartitioned(ctx, guard.If(topic.Key(name), 0).If(metadata.LonePartitionsKey, lone.Version).Then(further...), name, &p)
+		return c.putPartitioned(ctx,
+			guard.If(topic.Key(name), 0).If(metadata.LonePartitionsKey, lone.Version).Then(further...), name, &p)
 	})
 }
 
@@ -233,7 +238,9 @@ func (c *Catalog) markDeleting(ctx context.Context, name naming.TopicName) (part
 	})
 }
 
-func (c *Catalog) deleteMarked(ctx context.Context, name naming.TopicName, p partitioned, remove func(naming.TopicName) error) error {
+func (c *Catalog) deleteMarked(
+	ctx context.Context, name naming.TopicName, p partitioned, remove func(naming.TopicName) error,
+) error {
 	err := EachPartition(name, int(p.Partitions), func(partition naming.TopicName) error {
 		if err := remove(partition); !errors.Is(err, ErrNoSuchTopic) {
 			return err

@@ -41,7 +41,10 @@ func TestCreateTopics(t *testing.T) {
 	}
 	p.Producer(brokertest.Name(1)+"-partition-1", 1, "") // it exists now, and is named once nevertheless
 	got, err := d.TopicLists.NamespaceTopics(ctx, parted.NamespaceName())
-	want := []string{brokertest.Name(1) + "-partition-0", brokertest.Name(1) + "-partition-1", brokertest.Name(1) + "-partition-2", brokertest.Name(2)}
+	want := []string{
+		brokertest.Name(1) + "-partition-0", brokertest.Name(1) + "-partition-1",
+		brokertest.Name(1) + "-partition-2", brokertest.Name(2),
+	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v", got, err)
 	}

@@ -77,9 +77,10 @@ func (ps *Policies) EditTopicPolicies(ctx context.Context, name naming.TopicName
 		return err
 	}
 	level := policyLevel{name.Tenant, policiesKey(name), namespace}
-	return ps.editPolicies(ctx, level, policy.KeepingKafkaTopic(policy.NotingRetention(edit)), func(ctx context.Context) (metadata.Txn, error) {
-		return ps.whileExists(ctx, name)
-	})
+	return ps.editPolicies(ctx, level, policy.KeepingKafkaTopic(policy.NotingRetention(edit)),
+		func(ctx context.Context) (metadata.Txn, error) {
+			return ps.whileExists(ctx, name)
+		})
 }
 
 // IsKafkaTopic is that of a topic's own policies. It is false for a topic that does not exist.
@@ -107,7 +108,8 @@ func (ps *Policies) whileExists(ctx context.Context, name naming.TopicName) (met
 			return metadata.Txn{}.If(key, item.Version), err
 		}
 	}
-	if name.IsPersistent() || !ps.catalog.isLoaded(name) && !slices.Contains(ps.catalog.Lists.NonPersistentTopics(ctx, ns), name.String()) {
+	if name.IsPersistent() ||
+		!ps.catalog.isLoaded(name) && !slices.Contains(ps.catalog.Lists.NonPersistentTopics(ctx, ns), name.String()) {
 		return metadata.Txn{}, fmt.Errorf("%s: %w", name, ErrNoSuchTopic)
 	}
 	return ps.namespaces.useNamespace(ctx, ns)
@@ -115,10 +117,11 @@ func (ps *Policies) whileExists(ctx context.Context, name naming.TopicName) (met
 
 // EditNamespacePolicies is EditTopicPolicies for a namespace.
 func (ps *Policies) EditNamespacePolicies(ctx context.Context, ns naming.NamespaceName, edit func(*policy.Policies)) error {
-	return ps.editPolicies(ctx, policyLevel{tenant: ns.Tenant, key: namespaceKey(ns)}, edit, func(ctx context.Context) (metadata.Txn, error) {
-		r, err := ps.namespaces.existingNamespace(ctx, ns)
-		return metadata.Txn{}.If(namespaceKey(ns), r.version), err
-	})
+	return ps.editPolicies(ctx, policyLevel{tenant: ns.Tenant, key: namespaceKey(ns)}, edit,
+		func(ctx context.Context) (metadata.Txn, error) {
+			r, err := ps.namespaces.existingNamespace(ctx, ns)
+			return metadata.Txn{}.If(namespaceKey(ns), r.version), err
+		})
 }
 
 // policyLevel is the record of a namespace's or a topic's policies.
@@ -128,7 +131,9 @@ type policyLevel struct {
 }
 
 // editPolicies stores the change under the condition that exists returns.
-func (ps *Policies) editPolicies(ctx context.Context, level policyLevel, edit func(*policy.Policies), exists func(context.Context) (metadata.Txn, error)) error {
+func (ps *Policies) editPolicies(
+	ctx context.Context, level policyLevel, edit func(*policy.Policies), exists func(context.Context) (metadata.Txn, error),
+) error {
 	tenant, key, below := level.tenant, level.key, level.below
 	return ps.meta.Retry(ctx, func(ctx context.Context) error {
 		guard, err := exists(ctx)
@@ -144,11 +149,13 @@ func (ps *Policies) editPolicies(ctx context.Context, level policyLevel, edit fu
 			return err
 		}
 		before, _ := policy.Decode(r.fields[fieldPolicies])
-		if r.fields[fieldPolicies], err = ps.edited(r.fields[fieldPolicies], below, edit); err != nil {
+		r.fields[fieldPolicies], err = ps.edited(r.fields[fieldPolicies], below, edit)
+		if err != nil {
 			return err
 		}
 		now, _ := policy.Decode(r.fields[fieldPolicies])
-		if err := ps.namespaces.tenants.checkReplication(ctx, tenant, replicationOf(before), replicationOf(now), now.Over(below).AllowedClusters); err != nil {
+		if err := ps.namespaces.tenants.checkReplication(ctx, tenant, replicationOf(before), replicationOf(now),
+			now.Over(below).AllowedClusters); err != nil {
 			return err
 		}
 		value, err := json.Marshal(r.fields)
@@ -170,7 +177,8 @@ func (ps *Policies) edited(object json.RawMessage, below policy.Policies, edit f
 	before, bad := policy.Decode(object)
 	p, _ := policy.Decode(object)
 	edit(&p)
-	if err := cmp.Or(bad, ps.checkChange(before.Globals(), p.Globals(), below), ps.checkChange(before, p, p.Globals().Over(below))); err != nil {
+	err := cmp.Or(bad, ps.checkChange(before.Globals(), p.Globals(), below), ps.checkChange(before, p, p.Globals().Over(below)))
+	if err != nil {
 		return nil, err
 	}
 	return withPolicies(object, p)
@@ -190,7 +198,8 @@ func withPolicies(object json.RawMessage, p policy.Policies) (json.RawMessage, e
 		return nil, err
 	}
 	if len(set) > maxPolicyBytes {
-		return nil, fmt.Errorf("%w: with properties and permissions they take %d bytes, more than %d", policy.ErrOutOfRange, len(set), maxPolicyBytes)
+		return nil, fmt.Errorf("%w: with properties and permissions they take %d bytes, more than %d", policy.ErrOutOfRange,
+			len(set), maxPolicyBytes)
 	}
 	return json.Marshal(fields)
 }
@@ -205,7 +214,8 @@ func (ps *Policies) checkChange(before, p, below policy.Policies) error {
 	for kind, quota := range p.BacklogQuotas {
 		compare = compare || setAnew(before.BacklogQuotas[kind], quota)
 	}
-	if both := p.Over(below); compare {
+	both := p.Over(below)
+	if compare {
 		err = cmp.Or(err, both.CheckQuotasFit())
 	}
 	return err
@@ -239,7 +249,8 @@ func (ps *Policies) NamespacePolicies(ctx context.Context, ns naming.NamespaceNa
 	if err := cmp.Or(err, bad); err != nil {
 		return nil, err
 	}
-	if fields[fieldBundles], err = json.Marshal(bundles); err != nil {
+	fields[fieldBundles], err = json.Marshal(bundles)
+	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(fields)

@@ -17,8 +17,8 @@ import (
 	"geminga/pkg/sys/jobs"
 )
 
-// policyWatch caches the policies of all namespaces and topics and the admins of all tenants, by watching the metadata. So clients
-// need no read for them, and open topics learn of changes.
+// policyWatch caches the policies of all namespaces and topics and the admins of all tenants, by watching the metadata. So
+// clients need no read for them, and open topics learn of changes.
 type policyWatch struct {
 	meta   *metastore.Store
 	config *liveConfig
@@ -75,7 +75,8 @@ func (w *policyWatch) apply(prefix string, items []metadata.Item, synced bool) (
 		if !p.grantsSame(w.mu.byKey[item.Key]) {
 			w.config.grantChanges.Add(1)
 		}
-		if w.mu.byKey[item.Key] = p; item.Version == 0 || p.unused {
+		w.mu.byKey[item.Key] = p
+		if item.Version == 0 || p.unused {
 			delete(w.mu.byKey, item.Key)
 		}
 	}
@@ -173,5 +174,6 @@ func watchedIn(item metadata.Item) (w watchedPolicies, err error) {
 }
 
 func (w *watchedPolicies) grantsSame(v watchedPolicies) bool {
-	return w.SubscriptionAuthMode == v.SubscriptionAuthMode && reflect.DeepEqual(w.adminRoles, v.adminRoles) && reflect.DeepEqual(w.Permissions, v.Permissions)
+	return w.SubscriptionAuthMode == v.SubscriptionAuthMode && reflect.DeepEqual(w.adminRoles, v.adminRoles) &&
+		reflect.DeepEqual(w.Permissions, v.Permissions)
 }

@@ -35,7 +35,8 @@ func (tn *Tenants) checkReplication(ctx context.Context, tenant string, before, 
 		case !slices.Contains(known, c):
 			return fmt.Errorf("%w: %.100q is not among the registered clusters %q", ErrClusterNotAllowed, c, known)
 		case !slices.Contains(info.AllowedClusters, c):
-			return fmt.Errorf("%w: %q is not among the allowedClusters %q of the tenant %q", ErrClusterNotAllowed, c, info.AllowedClusters, tenant)
+			return fmt.Errorf("%w: %q is not among the allowedClusters %q of the tenant %q", ErrClusterNotAllowed, c,
+				info.AllowedClusters, tenant)
 		case len(allowed) > 0 && !slices.Contains(allowed, c):
 			return fmt.Errorf("%w: %q is not among the allowedClusters %q of the namespace", ErrClusterNotAllowed, c, allowed)
 		}

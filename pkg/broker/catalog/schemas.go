@@ -41,7 +41,8 @@ func (s *Schemas) ProducerSchema(ctx context.Context, name naming.TopicName, dec
 	return s.versionOf(ctx, name, declared, false)
 }
 
-// ReplicatorSchema is ProducerSchema for another cluster's replicator. That cluster has admitted the producers, so only compatibility counts.
+// ReplicatorSchema is ProducerSchema for another cluster's replicator. That cluster has admitted the producers, so only
+// compatibility counts.
 func (s *Schemas) ReplicatorSchema(ctx context.Context, name naming.TopicName, declared *schema.Schema) (int64, error) {
 	return s.versionOf(ctx, name, declared, true)
 }
@@ -63,7 +64,8 @@ func (s *Schemas) versionOf(ctx context.Context, name naming.TopicName, declared
 	}
 	version, err := registry.Find(ctx, id, *declared)
 	if errors.Is(err, schema.ErrNotFound) {
-		err = fmt.Errorf("%w: %s has no such version, and schema auto updating is disabled: upload it first", schema.ErrIncompatible, name)
+		err = fmt.Errorf("%w: %s has no such version, and schema auto updating is disabled: upload it first",
+			schema.ErrIncompatible, name)
 	}
 	return version, err
 }

@@ -18,7 +18,9 @@ var aString, aNumber = brokertest.Primitive(pulsarpb.Schema_String), brokertest.
 
 // The broker's settings hold until a namespace says otherwise, and that until a topic does.
 func TestSchemaPolicies(t *testing.T) {
-	brokertest.OnStage(t, func(o *brokertest.Options) { o.Schemas = catalog.SchemaOptions{schema.AlwaysCompatible, true, true} }, func(g *brokertest.Stage) {
+	brokertest.OnStage(t, func(o *brokertest.Options) {
+		o.Schemas = catalog.SchemaOptions{schema.AlwaysCompatible, true, true}
+	}, func(g *brokertest.Stage) {
 		d, ctx, n := g.Broker.Services(), g.T.Context(), brokertest.Parse(t, "t")
 		namespace := func(edit func(*policy.Policies)) {
 			brokertest.Steps(t, d.Policies.EditNamespacePolicies(ctx, n.NamespaceName(), edit), nil)
@@ -32,7 +34,9 @@ func TestSchemaPolicies(t *testing.T) {
 		namespace(func(p *policy.Policies) { p.AutoUpdateStrategy = "Full" })
 		g.AdmitsConsumer(false, "t", aNumber)
 		g.AdmitsProducer(false, "t", aNumber)
-		brokertest.Steps(t, d.Policies.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.SchemaStrategy = schema.AlwaysCompatible }), nil)
+		brokertest.Steps(t, d.Policies.EditTopicPolicies(ctx, n, func(p *policy.Policies) {
+			p.SchemaStrategy = schema.AlwaysCompatible
+		}), nil)
 		g.AdmitsProducer(true, "t", aNumber)
 		namespace(func(p *policy.Policies) { p.AutoUpdateSchema = nil })
 		g.AdmitsProducer(true, "t", aString)
@@ -93,9 +97,13 @@ func TestDeduplicationPolicy(t *testing.T) {
 				t.Errorf("with deduplication %t the second receipt is %v", want, again)
 			}
 		}
-		brokertest.Steps(t, d.Policies.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) { p.Deduplication = new(true) }), nil)
+		brokertest.Steps(t, d.Policies.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) {
+			p.Deduplication = new(true)
+		}), nil)
 		deduplicates(true)
-		brokertest.Steps(t, d.Policies.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) { p.SchemaStrategy = schema.Forward }), nil)
+		brokertest.Steps(t, d.Policies.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) {
+			p.SchemaStrategy = schema.Forward
+		}), nil)
 		g.HearsNothing()
 		brokertest.Steps(t, d.Policies.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.Deduplication = new(false) }), nil)
 		deduplicates(false)
@@ -117,7 +125,8 @@ func TestKnownSchemasNeedNoMetadata(t *testing.T) {
 		cmd := brokertest.ProducerCommand("t", 99, *g.Id(), "")
 		cmd.Producer.Schema = aString
 		g.Send(cmd)
-		if v := g.Expect(pulsarpb.BaseCommand_PRODUCER_SUCCESS).ProducerSuccess.SchemaVersion; len(v) != 8 || binary.BigEndian.Uint64(v) != 1 {
+		v := g.Expect(pulsarpb.BaseCommand_PRODUCER_SUCCESS).ProducerSuccess.SchemaVersion
+		if len(v) != 8 || binary.BigEndian.Uint64(v) != 1 {
 			t.Errorf("version %x", v)
 		}
 	})

@@ -148,7 +148,8 @@ func (tn *Tenants) putTenant(ctx context.Context, name string, version int64, te
 		return fmt.Errorf("%w: %w", ErrBadTenant, err)
 	}
 	// Where names need not be created before they are used, scripts name clusters freely too.
-	if err := tn.clusters.CheckClusters(ctx, info.AllowedClusters); err != nil && tn.config.rules.Load().DisableAutoNamespaceCreation {
+	if err := tn.clusters.CheckClusters(ctx, info.AllowedClusters); err != nil &&
+		tn.config.rules.Load().DisableAutoNamespaceCreation {
 		return err
 	}
 	err := tn.meta.Put(ctx, metadata.TenantKey(name), version, info, conflict)

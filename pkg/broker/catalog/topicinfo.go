@@ -26,8 +26,9 @@ type TopicInfo struct {
 	CreatedAt int64
 }
 
-// ID is Kafka's id of the topic. It differs from that of every other topic, also from an earlier one of the same name. It begins with
-// its namespace's mark, so that it can be found without an index. Groups store it with their offsets, so its recipe can never change.
+// ID is Kafka's id of the topic. It differs from that of every other topic, also from an earlier one of the same name. It begins
+// with its namespace's mark, so that it can be found without an index. Groups store it with their offsets, so its recipe can
+// never change.
 func (t TopicInfo) ID() [16]byte {
 	sum, mark := sha256.Sum256(fmt.Append(nil, t.Name, " ", t.CreatedAt)), MarkOf(t.Name.NamespaceName())
 	copy(sum[:], mark[:])
@@ -106,9 +107,11 @@ func (c *Catalog) CreatePartitionsWith(ctx context.Context, name naming.TopicNam
 }
 
 // ErrOffsetsInUse says that a single partition cannot be deleted.
-var ErrOffsetsInUse = errors.New("Kafka's clients have used this partition, and its offsets must not begin again: truncate it, or delete the whole topic") //nolint:staticcheck // a name
+var ErrOffsetsInUse = errors.New(
+	"Kafka's clients have used this partition, and its offsets must not begin again: truncate it, or delete the whole topic") //nolint:staticcheck // a name
 
-// CheckPartitionMayGo returns ErrOffsetsInUse for a partition that would come back under the same topic id and with the same offsets.
+// CheckPartitionMayGo returns ErrOffsetsInUse for a partition that would come back under the same topic id and with the same
+// offsets.
 func (c *Catalog) CheckPartitionMayGo(ctx context.Context, name naming.TopicName) error {
 	if name.Partition < 0 || !name.IsPersistent() {
 		return nil

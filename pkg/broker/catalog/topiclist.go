@@ -59,7 +59,8 @@ func (s *topicSet) apply(items []metadata.Item) (changed bool) {
 func setOrDelete[V comparable](m map[string]V, key string, value V) bool {
 	var zero V
 	before := m[key]
-	if m[key] = value; value == zero {
+	m[key] = value
+	if value == zero {
 		delete(m, key)
 	}
 	return before != value
@@ -97,7 +98,8 @@ func (tl *TopicLists) NamespaceTopics(ctx context.Context, ns naming.NamespaceNa
 	return names, err
 }
 
-// PartitionedTopics returns the full names of the partitioned topics of a namespace: the persistent ones, sorted, then the others.
+// PartitionedTopics returns the full names of the partitioned topics of a namespace: the persistent ones, sorted, then the
+// others.
 func (tl *TopicLists) PartitionedTopics(ctx context.Context, ns naming.NamespaceName) (names []string, err error) {
 	set := newTopicSet(ns)
 	items, err := tl.meta.List(ctx, set.partitionedPrefix)
@@ -117,7 +119,8 @@ func (tl *TopicLists) PartitionedTopics(ctx context.Context, ns naming.Namespace
 
 // NonPersistentTopics returns those of a namespace that have policies or are open on any broker, sorted.
 func (tl *TopicLists) NonPersistentTopics(ctx context.Context, ns naming.NamespaceName) []string {
-	return sortedSet(slices.Concat(tl.NonPersistentTopicsHere(ns), tl.opts.LoadedElsewhere(ctx, ns), tl.nonPersistentWithPolicies(ctx, ns)))
+	return sortedSet(slices.Concat(tl.NonPersistentTopicsHere(ns), tl.opts.LoadedElsewhere(ctx, ns),
+		tl.nonPersistentWithPolicies(ctx, ns)))
 }
 
 // StoredTopics calls visit for the persistent topics of a namespace that have a list of ledgers, with that list.

@@ -13,8 +13,9 @@ func TestPatterns(t *testing.T) {
 	const ns = "persistent://t/n/"
 	names := []string{ns + "a", ns + "ab", ns + "p-partition-0", ns + "p-partition-x"}
 	for pattern, want := range map[string]string{
-		ns + "a": "a", ns + "(a|ab)": "a ab", "^" + ns + "a.*?$": "a ab", "non-" + ns + "a": "a", "t/n/ab": "ab", `\Q` + ns + `a\E.`: "ab",
-		ns + "p": "p-partition-0", ns + "p-.*": "p-partition-x", "a.*": "", "": "",
+		ns + "a": "a", ns + "(a|ab)": "a ab", "^" + ns + "a.*?$": "a ab", "non-" + ns + "a": "a", "t/n/ab": "ab",
+		`\Q` + ns + `a\E.`: "ab",
+		ns + "p":           "p-partition-0", ns + "p-.*": "p-partition-x", "a.*": "", "": "",
 	} {
 		p, err := CompilePattern(pattern)
 		if err != nil {

@@ -78,7 +78,8 @@ func (ws *TopicWatches) Remove(w *TopicWatcher) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	n := ws.mu.byNamespace[w.Namespace]
-	if delete(n.watchers, w); len(n.watchers) == 0 {
+	delete(n.watchers, w)
+	if len(n.watchers) == 0 {
 		n.stop()
 		delete(ws.mu.byNamespace, w.Namespace)
 	}

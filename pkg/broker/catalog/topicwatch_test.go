@@ -19,12 +19,15 @@ import (
 
 func watchTopics(p *brokertest.Peer) {
 	p.Send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_WATCH_TOPIC_LIST.Enum(), WatchTopicList: &pulsarpb.CommandWatchTopicList{
-		RequestId: p.Id(), WatcherId: new(uint64(1)), Namespace: new("public/default"), TopicsPattern: new("public/default/topic-[1-4]"),
+		RequestId: p.Id(), WatcherId: new(uint64(1)), Namespace: new("public/default"),
+		TopicsPattern: new("public/default/topic-[1-4]"),
 	}})
 }
 
 func TestWatcherWithoutTheMetadata(t *testing.T) {
-	brokertest.OnStage(t, func(o *brokertest.Options) { o.Watch = func(context.Context, string, func([]metadata.Item, bool)) {} }, func(g *brokertest.Stage) {
+	brokertest.OnStage(t, func(o *brokertest.Options) {
+		o.Watch = func(context.Context, string, func([]metadata.Item, bool)) {}
+	}, func(g *brokertest.Stage) {
 		watchTopics(g.Peer)
 		g.HearsNothing()
 		brokertest.Elapse(metastore.RetryFor)
@@ -59,7 +62,9 @@ func TestWatcherFollowsTheList(t *testing.T) {
 			want = slices.DeleteFunc(want, func(s string) bool { return strings.HasPrefix(s, brokertest.Name(5)) })
 			if !slices.Equal(known, want) {
 				u := g.Expect(pulsarpb.BaseCommand_WATCH_TOPIC_UPDATE).WatchTopicUpdate
-				known = slices.Sorted(slices.Values(append(slices.DeleteFunc(known, func(name string) bool { return slices.Contains(u.DeletedTopics, name) }), u.NewTopics...)))
+				known = slices.Sorted(slices.Values(append(slices.DeleteFunc(known, func(name string) bool {
+					return slices.Contains(u.DeletedTopics, name)
+				}), u.NewTopics...)))
 				if !slices.Equal(known, want) || u.GetTopicsHash() != catalog.ListHash(want) || time.Since(began) > time.Second {
 					g.T.Fatalf("%v after %v gives %q instead of %q", u, time.Since(began), known, want)
 				}

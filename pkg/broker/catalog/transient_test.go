@@ -24,7 +24,9 @@ func TestTransientTopic(t *testing.T) {
 	p.Flow(7, 10)
 	for i, body := range []string{"a", "b"} {
 		p.Write(brokertest.SendFrame(t, 1, uint64(i+1), body))
-		got, want := []pulsarpb.BaseCommand_Type{}, []pulsarpb.BaseCommand_Type{pulsarpb.BaseCommand_SEND_RECEIPT, pulsarpb.BaseCommand_MESSAGE}
+		got, want := []pulsarpb.BaseCommand_Type{}, []pulsarpb.BaseCommand_Type{
+			pulsarpb.BaseCommand_SEND_RECEIPT, pulsarpb.BaseCommand_MESSAGE,
+		}
 		for range want {
 			cmd, _, err := p.Frame()
 			if err != nil {

@@ -43,7 +43,8 @@ func DeliveryTime(at, after json.Number) (time.Time, error) {
 	var millis [2]int64
 	for i, text := range []json.Number{at, after} {
 		var err error
-		if millis[i], err = cmp.Or(text, "0").Int64(); err != nil || millis[i] > most {
+		millis[i], err = cmp.Or(text, "0").Int64()
+		if err != nil || millis[i] > most {
 			return time.Time{}, fmt.Errorf("%s %.100q is not a number of milliseconds", []string{"deliverAt", "deliverAfterMs"}[i], text)
 		}
 	}

@@ -58,7 +58,8 @@ func (g *Gateway) Identify(r *http.Request, authorization string) (auth.Identity
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), authenticationTimeout)
 	defer cancel()
-	if r = r.Clone(ctx); authorization != "" {
+	r = r.Clone(ctx)
+	if authorization != "" {
 		method := auth.MethodToken
 		if strings.HasPrefix(strings.ToLower(authorization), "basic ") {
 			method = auth.MethodBasic
@@ -117,7 +118,8 @@ func (g *Gateway) Refuse(w http.ResponseWriter, r *http.Request, err error) int 
 	status, level := statusOf(err), slog.LevelDebug
 	if client.HasCode(err, pulsarpb.ServerError_AuthenticationError, pulsarpb.ServerError_AuthorizationError) {
 		level = slog.LevelWarn
-		err = fmt.Errorf("the topic's broker refuses this one: brokerClientAuthenticationParameters must be valid credentials of a role in superUserRoles: %w", err)
+		err = fmt.Errorf("the topic's broker refuses this one: brokerClientAuthenticationParameters must be valid credentials of a "+
+			"role in superUserRoles: %w", err)
 	}
 	// A page shows its own login, and a challenge would open the browser's.
 	if status == http.StatusUnauthorized && r.Header.Get("Origin")+r.Header.Get("Geminga-Forward") == "" {

@@ -51,7 +51,9 @@ type storedKey struct {
 // retention is how long the coordinator keeps offsets.
 func NewPublisher(store Store, partition int, owner metadata.Condition, retention time.Duration) *Publisher {
 	prefix := Prefix + strconv.Itoa(partition) + "/"
-	return &Publisher{store: store, prefix: prefix, owner: owner, retention: retention, seed: maphash.MakeSeed(), inDoubt: map[string]bool{}}
+	return &Publisher{
+		store: store, prefix: prefix, owner: owner, retention: retention, seed: maphash.MakeSeed(), inDoubt: map[string]bool{},
+	}
 }
 
 // Publish makes the keys show these positions and no others. It writes only what has changed.

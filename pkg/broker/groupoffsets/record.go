@@ -151,7 +151,9 @@ func (r *record) appendGroups(all []kafkareaders.Group, topicID []byte, partitio
 	retention := cmp.Or(time.Duration(r.RetentionMillis)*time.Millisecond, defaultRetention)
 	for _, id := range slices.Sorted(maps.Keys(committed)) {
 		m := r.Members[id]
-		all = append(all, kafkareaders.Group{ID: id, Offset: committed[id], Retention: retention, MemberCount: m.Count, Members: m.First})
+		all = append(all, kafkareaders.Group{
+			ID: id, Offset: committed[id], Retention: retention, MemberCount: m.Count, Members: m.First,
+		})
 	}
 	return all
 }

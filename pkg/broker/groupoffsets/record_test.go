@@ -29,11 +29,13 @@ func TestARecordOfManyGroupsFitsAndClaimsNoLess(t *testing.T) {
 		}
 		for partition, lowest := range []int64{100, 1} {
 			read := stored.appendGroups(nil, id[:], int32(partition))
-			if claim := kafkareaders.ClaimOf(read, 1<<40, kafkareaders.Rules{}); claim.Lowest != lowest || !kafkareaders.HaveMembers(read) {
+			if claim := kafkareaders.ClaimOf(read, 1<<40, kafkareaders.Rules{}); claim.Lowest != lowest ||
+				!kafkareaders.HaveMembers(read) {
 				t.Errorf("%d groups claim %+v of partition %d", groups, claim, partition)
 			}
 		}
-		if claim := kafkareaders.ClaimOf(stored.appendGroups(nil, id[:], 2), 1<<40, kafkareaders.Rules{}); claim.Uncommitted != time.Hour {
+		if claim := kafkareaders.ClaimOf(stored.appendGroups(nil, id[:], 2), 1<<40,
+			kafkareaders.Rules{}); claim.Uncommitted != time.Hour {
 			t.Errorf("%d groups claim %+v of a partition without offsets", groups, claim)
 		}
 	}

@@ -46,7 +46,8 @@ func (a *Admission) EnsureDefaults() {
 // Validate returns an error that names the setting with a wrong value.
 func (a *Admission) Validate(check func(ok bool, format string, args ...any)) {
 	check(a.FrameMemory <= FrameMemoryEnabled, "inProgressRequestFrameMemoryLimitEnabled is %d", a.FrameMemory)
-	check(a.Cooldown >= 0 && a.CooldownRate >= 0, "pulsarChannelPauseReceivingCooldownMs is %v, …RateLimitPerSecond %d", a.Cooldown, a.CooldownRate)
+	check(a.Cooldown >= 0 && a.CooldownRate >= 0, "pulsarChannelPauseReceivingCooldownMs is %v, …RateLimitPerSecond %d",
+		a.Cooldown, a.CooldownRate)
 	for _, r := range []serving.Rate{a.BrokerRate, a.TopicRate} {
 		check(r.Messages >= 0 && r.Bytes >= 0, "publish rate is %d messages, %d bytes", r.Messages, r.Bytes)
 	}

@@ -25,14 +25,18 @@ func BenchmarkFrameMemory(b *testing.B) {
 }
 
 func modes() []ingress.FrameMemoryMode {
-	return []ingress.FrameMemoryMode{ingress.FrameMemoryDisabled, ingress.FrameMemoryTracking, ingress.FrameMemoryAuto, ingress.FrameMemoryEnabled}
+	return []ingress.FrameMemoryMode{
+		ingress.FrameMemoryDisabled, ingress.FrameMemoryTracking, ingress.FrameMemoryAuto, ingress.FrameMemoryEnabled,
+	}
 }
 
 // BenchmarkPublishRate publishes under limits that are never reached.
 func BenchmarkPublishRate(b *testing.B) {
 	const never = 1 << 40
 	for what, a := range map[string]ingress.Admission{
-		"none": {}, "topic": {TopicRate: serving.Rate{Messages: never, Bytes: never}}, "both": {TopicRate: serving.Rate{Messages: never}, BrokerRate: serving.Rate{Messages: never}},
+		"none": {}, "topic": {TopicRate: serving.Rate{Messages: never, Bytes: never}}, "both": {
+			TopicRate: serving.Rate{Messages: never}, BrokerRate: serving.Rate{Messages: never},
+		},
 	} {
 		b.Run("limits="+what, func(b *testing.B) { benchmarkAdmission(b, a) })
 	}

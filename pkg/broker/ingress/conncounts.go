@@ -14,7 +14,8 @@ type ConnCounts struct {
 
 // ThrottleNames are the reasons of throttles, by bit.
 var ThrottleNames = [...]string{
-	"pendingSends", "publishBuffer", "topicPublishRate", "brokerPublishRate", "notReading", "cooldown", "pendingRequests", "shutdown",
+	"pendingSends", "publishBuffer", "topicPublishRate", "brokerPublishRate", "notReading", "cooldown",
+	"pendingRequests", "shutdown",
 }
 
 func (m *ConnCounts) connOpened(refusal error) {
@@ -44,7 +45,8 @@ func (m *ConnCounts) throttled(before, after throttle) {
 	}
 	for changed := before ^ after; changed != 0; changed &= changed - 1 {
 		bit := bits.TrailingZeros(uint(changed))
-		if t := &m.Throttles[bit]; after&(1<<bit) != 0 {
+		t := &m.Throttles[bit]
+		if after&(1<<bit) != 0 {
 			t.Ever.Add(1)
 			t.Now.Add(1)
 		} else {

@@ -4,9 +4,10 @@
 //
 // A Conn belongs to its loop, and nothing that runs there may block: slow work goes to AskMetadata or Conn.HoldRequests.
 //
-// Input is bounded. Before each request, Conn.MayHandleFrame checks the connection's pending sends, its loop's bytes in flight and its
-// unread output; Conn.Publish checks the publish rates. A throttled connection is not read, and its buffered requests wait. Separately,
-// FrameMemory stops reading all sockets while requests pin too many receive buffers, but lets buffered requests proceed.
+// Input is bounded. Before each request, Conn.MayHandleFrame checks the connection's pending sends, its loop's bytes in flight
+// and its unread output; Conn.Publish checks the publish rates. A throttled connection is not read, and its buffered requests
+// wait. Separately, FrameMemory stops reading all sockets while requests pin too many receive buffers, but lets buffered requests
+// proceed.
 //
 // # Non-obvious
 //

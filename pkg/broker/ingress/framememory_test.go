@@ -14,7 +14,9 @@ import (
 // byte, in the modes that count, and shown; ENABLED stops reading at the limit and goes on when storage answers.
 func TestSmallFramesPinRoots(t *testing.T) {
 	const conns = 200
-	for _, mode := range []ingress.FrameMemoryMode{ingress.FrameMemoryDisabled, ingress.FrameMemoryTracking, ingress.FrameMemoryAuto, ingress.FrameMemoryEnabled} {
+	for _, mode := range []ingress.FrameMemoryMode{
+		ingress.FrameMemoryDisabled, ingress.FrameMemoryTracking, ingress.FrameMemoryAuto, ingress.FrameMemoryEnabled,
+	} {
 		t.Run(mode.String(), func(t *testing.T) {
 			brokertest.OnStage(t, func(o *brokertest.Options) {
 				o.Admission.FrameMemory, o.Admission.MaxPublishBuffer = mode, 64<<20

@@ -120,7 +120,8 @@ func TestFrameMemoryReleaseMeetsDecision(t *testing.T) {
 	l := &limiter{}
 	calls := 0
 	use := func() int64 {
-		if calls++; calls == 2 { // 1: is a look at the state worth it; 2: in the decision
+		calls++
+		if calls == 2 { // 1: is a look at the state worth it; 2: in the decision
 			l.changed(-200)
 		}
 		return 900

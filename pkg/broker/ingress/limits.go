@@ -26,10 +26,14 @@ type Limits struct {
 
 // Validate returns an error that names the setting with a wrong value.
 func (l *Limits) Validate(check func(ok bool, format string, args ...any)) {
-	for _, n := range []int{l.Connections, l.ConnectionsPerIP, l.Producers, l.Consumers, l.Requests, l.Lookups, l.TopicLoads, l.IdleTopics, l.SubscribeRate.Times} {
+	for _, n := range []int{
+		l.Connections, l.ConnectionsPerIP, l.Producers, l.Consumers, l.Requests, l.Lookups, l.TopicLoads, l.IdleTopics,
+		l.SubscribeRate.Times,
+	} {
 		check(n >= 0, "a limit is %d", n)
 	}
-	check(l.SubscribeRate.Times == 0 || l.SubscribeRate.Period > 0, "subscribeRatePeriodPerConsumerInSecond is %v", l.SubscribeRate.Period)
+	check(l.SubscribeRate.Times == 0 || l.SubscribeRate.Period > 0, "subscribeRatePeriodPerConsumerInSecond is %v",
+		l.SubscribeRate.Period)
 }
 
 var (
@@ -38,7 +42,8 @@ var (
 	ErrTooManyHandles = errors.New("this connection has as many producers or consumers as it may have")
 )
 
-// extraConnsToRefuse is how many connections beyond the limit are accepted in order to get an ERROR. Further ones are just closed.
+// extraConnsToRefuse is how many connections beyond the limit are accepted in order to get an ERROR. Further ones are just
+// closed.
 const extraConnsToRefuse = 100
 
 // maxConns is the number of connections at which the event loops close new ones.
@@ -92,7 +97,8 @@ func (l *connections) leave(remote net.Addr) {
 	l.mu.all--
 	if l.limitPerIP > 0 {
 		ip := hostOf(remote)
-		if l.mu.byIP[ip]--; l.mu.byIP[ip] == 0 {
+		l.mu.byIP[ip]--
+		if l.mu.byIP[ip] == 0 {
 			delete(l.mu.byIP, ip)
 		}
 	}

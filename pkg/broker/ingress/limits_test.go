@@ -189,7 +189,9 @@ func TestSubscribeRate(t *testing.T) {
 		p := brokertest.Pipe(t, s)
 		p.Handshake()
 		again := func(id uint64) *pulsarpb.BaseCommand {
-			return brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Kind: pulsarpb.CommandSubscribe_Shared, Id: id}.Command(p.Id())
+			return brokertest.Subscribing{
+				Topic: brokertest.Name(1), Name: "s", Kind: pulsarpb.CommandSubscribe_Shared, Id: id,
+			}.Command(p.Id())
 		}
 		p.Lookup(brokertest.Name(1))
 		twice := func(id uint64) {

@@ -13,7 +13,10 @@ func unread(s *brokertest.Broker) (n int) {
 	for _, l := range s.Ingress.Group.Loops() {
 		done := make(chan struct{})
 		l.Post(eventloop.TaskFunc(func() {
-			l.Conns(func(c *eventloop.Conn) bool { n += c.Outbound(); return true })
+			l.Conns(func(c *eventloop.Conn) bool {
+				n += c.Outbound()
+				return true
+			})
 			close(done)
 		}))
 		<-done

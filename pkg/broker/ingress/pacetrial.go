@@ -48,7 +48,8 @@ func (t *paceTrial) stop(now time.Time) {
 // fail ends a trial, or what it has allowed, with a verdict against the pace.
 func (t *paceTrial) fail(now time.Time) {
 	tried := t.pace > 0
-	if t.stop(now); tried {
+	t.stop(now)
+	if tried {
 		t.judge(false, longestUnpaced)
 	}
 }
@@ -72,7 +73,8 @@ func (t *paceTrial) update(now time.Time, pace time.Duration) bool {
 	same := steady(rate, t.unpacedRate)
 	switch {
 	case t.pace == 0:
-		if t.unpacedRate, t.ready = rate, same && t.left == 0; t.ready {
+		t.unpacedRate, t.ready = rate, same && t.left == 0
+		if t.ready {
 			t.pace, t.judged = pace, false
 		}
 	case t.judged && (t.left == 0 || !same || pace > t.pace):

@@ -59,7 +59,9 @@ func TestTrialPacesClientsThatSendByTheClock(t *testing.T) {
 		}
 	}
 	random := rand.New(rand.NewPCG(1, 2))
-	if paced := newTrialClient().byClock(time.Minute, func() time.Duration { return time.Duration(random.ExpFloat64() * 5e5) }); paced < 0.7 {
+	if paced := newTrialClient().byClock(time.Minute, func() time.Duration {
+		return time.Duration(random.ExpFloat64() * 5e5)
+	}); paced < 0.7 {
 		t.Errorf("2,000 a second at random times: %.2f were paced", paced)
 	}
 }
@@ -78,7 +80,8 @@ func TestTrialNoticesThatAClientBeginsToWait(t *testing.T) {
 	for _, window := range []int{1, 8, 64} { // 8 keep the rate that has passed
 		c := newTrialClient()
 		c.byClock(time.Minute, func() time.Duration { return 500 * time.Microsecond })
-		if c.byReceipts((longestPaced+3)*trialTime, time.Millisecond, window); c.passed {
+		c.byReceipts((longestPaced+3)*trialTime, time.Millisecond, window)
+		if c.passed {
 			t.Errorf("window %d: the pace still counts as harmless", window)
 		}
 	}

@@ -34,8 +34,8 @@ type Sender struct {
 }
 
 // Publish is the only way for a send to its topic. It applies the publish rates and the policies, counts the send as in flight
-// until Link.Answered, and takes a reference of the payload. It returns the message in its batch, which the caller may add to until
-// its next call.
+// until Link.Answered, and takes a reference of the payload. It returns the message in its batch, which the caller may add to
+// until its next call.
 //
 // nil says that a rate is used up. The connection is throttled, and the front end must leave the request unconsumed.
 func (c *Conn) Publish(p *Sender, m *topic.Message, meta *entryformat.Metadata) *topic.Message {

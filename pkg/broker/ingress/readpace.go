@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A sync, a wake-up and a write to a consumer cost the same for one message as for a hundred. So a busy broker reads its producers
-// at a pace, but only those whose rate hardly depends on it (docs/internals/decisions/030-paced-reads.md).
+// A sync, a wake-up and a write to a consumer cost the same for one message as for a hundred. So a busy broker reads its
+// producers at a pace, but only those whose rate hardly depends on it (docs/internals/decisions/030-paced-reads.md).
 const (
 	// paceWindow is how long a rate is measured.
 	paceWindow = 100 * time.Millisecond
@@ -48,8 +48,8 @@ func (l sendLoad) pace(over, commit, most time.Duration) time.Duration {
 	return pace
 }
 
-// roundTrip estimates how long a client takes to use a place of its window again: by Little's law, the most sends that it had in flight
-// divided by its rate. For a client that waits for its receipts, that is the broker's own latency. Loop-owned.
+// roundTrip estimates how long a client takes to use a place of its window again: by Little's law, the most sends that it had in
+// flight divided by its rate. For a client that waits for its receipts, that is the broker's own latency. Loop-owned.
 type roundTrip struct {
 	since    time.Time
 	frames   int
@@ -77,7 +77,8 @@ type lockStep struct {
 
 // sent reports whether the producer waits.
 func (s *lockStep) sent(now time.Time, pace time.Duration) bool {
-	if s.steps++; s.inFlight > 0 || now.Sub(s.lastAnswer) > 2*max(pace, leastPace) {
+	s.steps++
+	if s.inFlight > 0 || now.Sub(s.lastAnswer) > 2*max(pace, leastPace) {
 		s.steps = 0
 	}
 	s.inFlight++

@@ -58,7 +58,8 @@ func TestPaceSparesClientsThatWait(t *testing.T) {
 			began := time.Now()
 			r, now, rounds := roundTrip{since: began, estimate: time.Hour}, began, 0 // it was idle before
 			for ; now.Sub(began) < 20*time.Second; rounds++ {
-				if now = now.Add(cycle); r.allows(pace) {
+				now = now.Add(cycle)
+				if r.allows(pace) {
 					now = now.Add(pace)
 				}
 				r.frames, r.inFlight = r.frames+window, window

@@ -5,9 +5,11 @@ import "context"
 // On a transient problem a request waits rather than fails: the clients for C++, Python, Node and Rust take
 // TooManyRequests as final, DotPulsar MetadataError.
 
-// BeginRequest counts a request that is answered later; EndRequest must follow. At the limit the connection is throttled. On the loop.
+// BeginRequest counts a request that is answered later; EndRequest must follow. At the limit the connection is throttled. On the
+// loop.
 func (c *Conn) BeginRequest() {
-	if c.requests++; c.requests == c.in.opts.Limits.Requests {
+	c.requests++
+	if c.requests == c.in.opts.Limits.Requests {
 		c.throttle(throttleRequests)
 	}
 }

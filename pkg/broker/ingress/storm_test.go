@@ -106,7 +106,8 @@ func TestUnloadStorm(t *testing.T) {
 			case <-stop:
 				return
 			case <-time.After(time.Duration(2+r.IntN(10)) * time.Millisecond):
-				if g := ledger.GroupID(1 + n%3); n%4 == 0 {
+				g := ledger.GroupID(1 + n%3)
+				if n%4 == 0 {
 					cluster.Down(g)
 					<-time.After(5 * time.Millisecond)
 					cluster.Up(g)
@@ -195,7 +196,9 @@ func storm(t *testing.T, s *brokertest.Broker, r *rand.Rand) {
 		case 0:
 			add(brokertest.ProducerCommand(topic, id, request, ""))
 		case 1:
-			add(brokertest.Subscribing{Topic: topic, Name: fmt.Sprint("s", r.IntN(2)), Id: id, Kind: pulsarpb.CommandSubscribe_Shared}.Command(&request))
+			add(brokertest.Subscribing{
+				Topic: topic, Name: fmt.Sprint("s", r.IntN(2)), Id: id, Kind: pulsarpb.CommandSubscribe_Shared,
+			}.Command(&request))
 		case 2:
 			permits := uint32(10)
 			add(&pulsarpb.BaseCommand{

@@ -68,8 +68,8 @@ func (c *Conn) MayHandleFrame() bool {
 	return false
 }
 
-// maxOutbound is how many bytes the client may leave unread before it is throttled. While the loop's output budget is short, it is the
-// low-water mark: above that the connection is not writable, so handler.Writable is sure to follow.
+// maxOutbound is how many bytes the client may leave unread before it is throttled. While the loop's output budget is short, it
+// is the low-water mark: above that the connection is not writable, so handler.Writable is sure to follow.
 func (c *Conn) maxOutbound() int {
 	if c.IO.Loop().OutboundTight() {
 		return c.in.opts.Admission.LowWater
@@ -120,7 +120,8 @@ func (c *Conn) Answered(sends int, bytes int64) {
 }
 
 // inFlight is the payload bytes that the connections of a loop have published and that have no receipt yet. Above share, the
-// loop's part of maxMessagePublishBufferSizeInMB, all its connections with a producer are throttled until half is left. Loop-owned.
+// loop's part of maxMessagePublishBufferSizeInMB, all its connections with a producer are throttled until half is left.
+// Loop-owned.
 type inFlight struct {
 	bytes, share int64 // share 0: no limit
 	full         bool

@@ -47,7 +47,10 @@ func reasons() []reason {
 	second := func(*brokertest.Stage) { time.Sleep(1100 * time.Millisecond) }
 	seconds := func(*brokertest.Stage) { time.Sleep(4 * time.Second) } // in which a frame of 33 bytes is earned
 	slowly := func(n int) func(g *brokertest.Stage) []byte {
-		return func(g *brokertest.Stage) []byte { g.Cluster.Delay(1, time.Second); return send(n)(g) }
+		return func(g *brokertest.Stage) []byte {
+			g.Cluster.Delay(1, time.Second)
+			return send(n)(g)
+		}
 	}
 	return []reason{
 		{name: "topic rate", why: ingress.ThrottleTopicRate, first: send(1), ids: []uint64{0}, clear: second,
@@ -69,14 +72,23 @@ func reasons() []reason {
 				}
 				return b
 			},
-			clear: func(g *brokertest.Stage) { g.Reading.Do(func() { go g.Read(g.Conn) }); synctest.Wait() },
+			clear: func(g *brokertest.Stage) {
+				g.Reading.Do(func() { go g.Read(g.Conn) })
+				synctest.Wait()
+			},
 			set: func(o *brokertest.Options) {
 				o.Admission.HighWater, o.Admission.LowWater, o.Admission.PauseIfUnwritable = 300, 100, true
 			}},
 		{name: "namespace rate", why: ingress.ThrottleTopicRate, ids: []uint64{0}, clear: second,
-			first: func(g *brokertest.Stage) []byte { limitNamespace(g, serving.Rate{Messages: 1}); return send(1)(g) }},
+			first: func(g *brokertest.Stage) []byte {
+				limitNamespace(g, serving.Rate{Messages: 1})
+				return send(1)(g)
+			}},
 		{name: "namespace bytes", why: ingress.ThrottleTopicRate, ids: []uint64{0}, clear: seconds,
-			first: func(g *brokertest.Stage) []byte { limitNamespace(g, serving.Rate{Bytes: 10}); return send(1)(g) }},
+			first: func(g *brokertest.Stage) []byte {
+				limitNamespace(g, serving.Rate{Bytes: 10})
+				return send(1)(g)
+			}},
 		{name: "cooldown", why: ingress.ThrottleCooldown, ids: []uint64{0}, clear: second,
 			first: func(g *brokertest.Stage) []byte {
 				g.OnLoop(func() { g.Link.CoolDownUntil(time.Now().Add(time.Hour)) })
@@ -180,7 +192,8 @@ func TestQueueThrottlesAgain(t *testing.T) {
 		g.Broker.Ingress.ChargeMemory(pressure)
 		before := len(g.Stored())
 		r.clear(g)
-		if n := len(g.Stored()) - before; r.why == ingress.ThrottleOutbound {
+		n := len(g.Stored()) - before
+		if r.why == ingress.ThrottleOutbound {
 			g.Wants("all at once", all(b+frames-1)...)
 		} else if n == 0 || n >= frames {
 			t.Fatalf("%d of %d frames in the first step", n, frames)

@@ -29,8 +29,8 @@ const (
 	forgetAfter = 20 // gossip may notice a partition before the bookie client does
 )
 
-// cutOffDetector distinguishes a broker that is cut off from the bookies from an outage of the bookies. In an outage the broker must
-// keep its clients: they would find no better broker, and would send their pending messages twice.
+// cutOffDetector distinguishes a broker that is cut off from the bookies from an outage of the bookies. In an outage the broker
+// must keep its clients: they would find no better broker, and would send their pending messages twice.
 type cutOffDetector struct {
 	others  map[string]*otherBroker
 	worse   int                       // checks in a row in which another broker did better
@@ -44,14 +44,15 @@ type otherBroker struct {
 	absent int // from gossip, in checks
 }
 
-// check returns the state to gossip. A broker that left the gossip while it reached the bookies is presumed to be on their side of a
-// network partition; that guess counts only if this broker reaches no ledger group.
+// check returns the state to gossip. A broker that left the gossip while it reached the bookies is presumed to be on their side
+// of a network partition; that guess counts only if this broker reaches no ledger group.
 func (c *cutOffDetector) check(storage bookieclient.Storage, others []cluster.Member) string {
 	hasLeader := func(g bookieclient.GroupState) bool { return g.State != bookieclient.Leaderless }
 	ledgers := slices.ContainsFunc(storage.Groups, hasLeader)
 	reached := ledgers && hasLeader(storage.Metadata)
 	for name, o := range c.others {
-		if o.absent++; reached && o.absent > forgetAfter {
+		o.absent++
+		if reached && o.absent > forgetAfter {
 			delete(c.others, name)
 		}
 	}
@@ -73,7 +74,8 @@ func (c *cutOffDetector) check(storage bookieclient.Storage, others []cluster.Me
 	return storageMissing
 }
 
-// probe reads the metadata, with a longer timeout than a status has: an overloaded broker must not shed its load as if it were cut off.
+// probe reads the metadata, with a longer timeout than a status has: an overloaded broker must not shed its load as if it were
+// cut off.
 func (c *cutOffDetector) probe(ctx context.Context, client *bookieclient.Client) {
 	if !c.probing.Swap(true) {
 		go func() {
@@ -99,7 +101,9 @@ func (m *Members) WatchCutOff(ctx context.Context, client *bookieclient.Client, 
 	gossip := m.cluster.Load()
 	c := cutOffDetector{others: map[string]*otherBroker{}, stopped: m.refuses}
 	for was := ""; lifetime.Pause(ctx, cutOffCheck) == nil; {
-		others := slices.DeleteFunc(cluster.WithRole(gossip.Members(), cluster.Broker), func(b cluster.Member) bool { return b.Name == gossip.Self().Name })
+		others := slices.DeleteFunc(cluster.WithRole(gossip.Members(), cluster.Broker), func(b cluster.Member) bool {
+			return b.Name == gossip.Self().Name
+		})
 		storage := client.Storage()
 		if storage.Metadata.State == bookieclient.Leaderless {
 			c.probe(ctx, client)
@@ -109,7 +113,8 @@ func (m *Members) WatchCutOff(ctx context.Context, client *bookieclient.Client, 
 		case now == was:
 			continue
 		case now == storageCutOff:
-			log.Warn("cut off from the bookies: clients are turned away, so that they go to other brokers", "reason", storage.Metadata.Problem)
+			log.Warn("cut off from the bookies: clients are turned away, so that they go to other brokers", "reason",
+				storage.Metadata.Problem)
 		case was == storageCutOff:
 			log.Info("clients are served again")
 		}

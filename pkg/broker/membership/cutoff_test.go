@@ -9,7 +9,9 @@ import (
 
 func TestCutOffOrOutage(t *testing.T) {
 	storage := func(metadata, ledgers bookieclient.State) bookieclient.Storage {
-		return bookieclient.Storage{Metadata: bookieclient.GroupState{State: metadata}, Groups: []bookieclient.GroupState{{State: ledgers}}}
+		return bookieclient.Storage{
+			Metadata: bookieclient.GroupState{State: metadata}, Groups: []bookieclient.GroupState{{State: ledgers}},
+		}
 	}
 	const up, down, long = bookieclient.Writable, bookieclient.Leaderless, 100
 	well, none := storage(up, up), storage(down, down)
@@ -22,13 +24,15 @@ func TestCutOffOrOutage(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"cut off from the bookies": {{none, storageReached, cutOffAfter, storageCutOff}, {well, storageReached, 1, storageReached}},
 		"cut off from everybody":   {{none, "silent", long, storageCutOff}},
-		"general outage":           {{none, storageMissing, long, storageMissing}, {none, storageReached, cutOffAfter - 1, storageMissing}},
-		"the outage spreads":       {{none, storageReached, long, storageCutOff}, {none, storageMissing, 1, storageMissing}},
-		"the other was killed":     {{none, "stopped", long, storageMissing}},
-		"the other left long ago":  {{well, "silent", long, storageReached}, {none, "silent", long, storageMissing}},
-		"the other is older":       {{none, "", long, storageMissing}},
-		"ledgers still work":       {{storage(down, up), "silent", long, storageMissing}},
-		"full disks":               {{storage(up, bookieclient.ReadOnly), storageReached, long, storageReached}},
+		"general outage": {
+			{none, storageMissing, long, storageMissing}, {none, storageReached, cutOffAfter - 1, storageMissing},
+		},
+		"the outage spreads":      {{none, storageReached, long, storageCutOff}, {none, storageMissing, 1, storageMissing}},
+		"the other was killed":    {{none, "stopped", long, storageMissing}},
+		"the other left long ago": {{well, "silent", long, storageReached}, {none, "silent", long, storageMissing}},
+		"the other is older":      {{none, "", long, storageMissing}},
+		"ledgers still work":      {{storage(down, up), "silent", long, storageMissing}},
+		"full disks":              {{storage(up, bookieclient.ReadOnly), storageReached, long, storageReached}},
 	} {
 		c := cutOffDetector{others: map[string]*otherBroker{}}
 		for i, s := range append([]step{{well, storageReached, 1, storageReached}}, steps...) {

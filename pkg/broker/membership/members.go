@@ -77,8 +77,8 @@ func (m *Members) Settled() bool {
 	return c != nil && c.Settled()
 }
 
-// Answers reports whether a broker accepts connections. A timeout counts only for a broker that has answered before, since brokers
-// need not reach each other at the addresses that clients use, and only for silentFor: after that gossip knows better.
+// Answers reports whether a broker accepts connections. A timeout counts only for a broker that has answered before, since
+// brokers need not reach each other at the addresses that clients use, and only for silentFor: after that gossip knows better.
 func (m *Members) Answers(serviceURL string, done func(bool)) {
 	addr := dialAddress(serviceURL)
 	if addr == "" {

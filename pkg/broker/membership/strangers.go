@@ -45,7 +45,8 @@ func (c *strangerCheck) dial(addr string) error {
 		c.found.Delete(addr)
 	case errors.Is(err, clusteruuid.ErrStranger):
 		if before, _ := c.found.Swap(addr, all[i].Incarnation); before != all[i].Incarnation {
-			c.log.Warn("no clients are sent to a member's address: the broker there is of another cluster, or is just starting", "address", addr)
+			c.log.Warn("no clients are sent to a member's address: the broker there is of another cluster, or is just starting",
+				"address", addr)
 		}
 	}
 	if incarnation, _ := c.found.Load(addr); incarnation == all[i].Incarnation {

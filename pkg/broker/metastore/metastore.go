@@ -116,7 +116,8 @@ func (m *Store) Retry(ctx context.Context, try func(context.Context) error) erro
 
 // Retryable reports whether the same request may succeed on this broker a moment later.
 func Retryable(err error) bool {
-	return errors.Is(err, ErrUnreachable) || errors.Is(err, ErrNoOwner) || errors.Is(err, ErrConflict) || errors.Is(err, schema.ErrUnavailable)
+	return errors.Is(err, ErrUnreachable) || errors.Is(err, ErrNoOwner) || errors.Is(err, ErrConflict) ||
+		errors.Is(err, schema.ErrUnavailable)
 }
 
 // Watch calls items with what is below prefix: first all of it, then every change (Version 0: deleted), until ctx ends.

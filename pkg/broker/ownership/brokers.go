@@ -91,7 +91,8 @@ func (br *Brokers) NonPersistentTopics(ctx context.Context, ns naming.NamespaceN
 	for i, m := range others {
 		all.Go(func() {
 			var err error
-			if lists[i], err = o.TopicsAt(ctx, m.Web().For(o.PeerTLS), ns); err != nil {
+			lists[i], err = o.TopicsAt(ctx, m.Web().For(o.PeerTLS), ns)
+			if err != nil {
 				o.Logger.Warn("non-persistent topics of a broker are not listed", "broker", m.ID, "reason", err)
 			}
 		})

@@ -6,6 +6,6 @@
 //	Listeners   the addresses that clients are told                  listeners.go
 //	Brokers     the members of the cluster                           brokers.go, members.go
 //
-// It opens no topic: Options.Lost and Options.Arrived tell the layer above. A lookup in a namespace that does not exist stores nothing.
-// The map of bundles has a leaf lock; callbacks come on any goroutine.
+// It opens no topic: Options.Lost and Options.Arrived tell the layer above. A lookup in a namespace that does not exist stores
+// nothing. The map of bundles has a leaf lock; callbacks come on any goroutine.
 package ownership

@@ -16,12 +16,16 @@ import (
 // The owner and a broker that redirects to it both answer the owner's address of the listener that the client names.
 func TestListeners(t *testing.T) {
 	cluster, members := bookietest.New(bookietest.Options{}), &brokertest.FixedMembers{}
-	a := brokertest.StartOn(t, cluster, func(o *brokertest.Options) { o.ID, o.Listeners = "a", map[string]string{"out": "pulsar://a.out:1"} })
+	a := brokertest.StartOn(t, cluster, func(o *brokertest.Options) {
+		o.ID, o.Listeners = "a", map[string]string{"out": "pulsar://a.out:1"}
+	})
 	b := brokertest.StartOn(t, cluster, func(o *brokertest.Options) {
 		o.ID, o.Members, o.Listeners = "b", members, map[string]string{"out": "pulsar://b.out:1"}
 	})
 	members.Set(ownership.Member{ID: "a", Addresses: ownership.Addresses{ServiceURL: a.Self().ServiceURL}})
-	brokertest.Eventually(t, "listeners are stored", func() bool { return cluster.Item(metadata.ListenersKey(a.Self().ServiceURL)).Version != 0 })
+	brokertest.Eventually(t, "listeners are stored", func() bool {
+		return cluster.Item(metadata.ListenersKey(a.Self().ServiceURL)).Version != 0
+	})
 	for _, s := range []*brokertest.Broker{a, b} {
 		p := brokertest.Connect(t, s)
 		for listener, want := range map[string]string{"": a.Self().ServiceURL, "out": "pulsar://a.out:1", "nowhere": ""} {
@@ -56,7 +60,10 @@ func TestListenerOfThePort(t *testing.T) {
 	for i, tc := range []struct {
 		p           *brokertest.Peer
 		named, want string
-	}{{outer, "", "pulsar://out:1"}, {outer, "in", s.Self().ServiceURL}, {brokertest.Connect(t, s), "", s.Self().ServiceURL}, {outer, "", "pulsar://out:1"}} {
+	}{
+		{outer, "", "pulsar://out:1"}, {outer, "in", s.Self().ServiceURL}, {brokertest.Connect(t, s), "", s.Self().ServiceURL},
+		{outer, "", "pulsar://out:1"},
+	} {
 		cmd := brokertest.LookupCommand(brokertest.Name(1), tc.p.Id())
 		cmd.LookupTopic.AdvertisedListenerName = &tc.named
 		tc.p.Send(cmd)

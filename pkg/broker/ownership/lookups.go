@@ -59,7 +59,9 @@ func (l *Lookups) Locate(ctx context.Context, name naming.TopicName, authoritati
 	case !exists:
 		return l.provisional(ctx, name, authoritative)
 	}
-	return jobs.Await(ctx, "lookup of "+name.String(), func(done func(Location, error)) { l.owners.lookup(name, authoritative, done) })
+	return jobs.Await(ctx, "lookup of "+name.String(), func(done func(Location, error)) {
+		l.owners.lookup(name, authoritative, done)
+	})
 }
 
 // Acquire returns the bundle of a topic, and takes it if it is free. It fails if another broker owns it.
@@ -95,7 +97,9 @@ func (l *Lookups) provisional(ctx context.Context, name naming.TopicName, author
 func (l *Lookups) ExpectsClients() bool { return time.Now().Unix()-l.promisedAt.Load() <= 60 }
 
 // LocateBundle is Locate for a bundle.
-func (l *Lookups) LocateBundle(ctx context.Context, ns naming.NamespaceName, r catalog.Range, authoritative bool) (Location, error) {
+func (l *Lookups) LocateBundle(
+	ctx context.Context, ns naming.NamespaceName, r catalog.Range, authoritative bool,
+) (Location, error) {
 	return jobs.Await(ctx, "lookup of "+r.String(), func(done func(Location, error)) {
 		l.owners.lookupHash(ns, r.Low, lookupRequest{authoritative, done}, 0)
 	})

@@ -458,8 +458,8 @@ func (o *Owners) StillOwns(b *Bundle) bool {
 	return b.owned
 }
 
-// Confirm returns nil if no other broker had taken a bundle when it was called. It reads the record, because an owner that was paused
-// or cut off has not heard of its successor. A write needs no such check, since it is fenced. Confirm blocks.
+// Confirm returns nil if no other broker had taken a bundle when it was called. It reads the record, because an owner that was
+// paused or cut off has not heard of its successor. A write needs no such check, since it is fenced. Confirm blocks.
 func (o *Owners) Confirm(ctx context.Context, b *Bundle) error {
 	item, err := o.meta.Get(ctx, b.Key)
 	if err != nil {

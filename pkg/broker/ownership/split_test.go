@@ -23,7 +23,8 @@ func TestSplitFencesAStaleOwner(t *testing.T) {
 	}
 	p.Producer(brokertest.Name(1), 1, "")
 	p.Publish(1, 0, "before")
-	brokertest.Steps(t, other.Services().Bundles.SplitBundle(t.Context(), ns, brokertest.WholeRange, []uint32{catalog.TopicHash(brokertest.Name(1))}, false), nil)
+	brokertest.Steps(t, other.Services().Bundles.SplitBundle(t.Context(), ns, brokertest.WholeRange,
+		[]uint32{catalog.TopicHash(brokertest.Name(1))}, false), nil)
 	q.Producer(brokertest.Name(1), 1, "")
 	q.Publish(1, 0, "after")
 	p.Write(brokertest.SendFrame(t, 1, 1, "fenced"))
@@ -31,7 +32,8 @@ func TestSplitFencesAStaleOwner(t *testing.T) {
 	brokertest.Eventually(t, "the bundle is given up", func() bool { return stale.Owners.Owned(n) == nil })
 
 	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 2})
-	if key := stale.Owners.Owned(n).Key; key != (catalog.Range{Low: catalog.TopicHash(brokertest.Name(1)), High: math.MaxUint32}).Key(ns) {
+	key := stale.Owners.Owned(n).Key
+	if key != (catalog.Range{Low: catalog.TopicHash(brokertest.Name(1)), High: math.MaxUint32}).Key(ns) {
 		t.Errorf("it has taken %s", key)
 	}
 	p.Producer(brokertest.Name(1), 3, "")

@@ -93,7 +93,8 @@ func (o *Owners) reopen(b *Bundle, locals []string) {
 	ns, r := BundleOfKey(b.Key)
 	var names []naming.TopicName
 	for _, local := range locals {
-		if name, err := naming.ParseTopicName(naming.Persistent + "://" + ns.String() + "/" + local); err == nil && name.NamespaceName() == ns && r.Has(name.String()) {
+		name, err := naming.ParseTopicName(naming.Persistent + "://" + ns.String() + "/" + local)
+		if err == nil && name.NamespaceName() == ns && r.Has(name.String()) {
 			names = append(names, name)
 		}
 	}

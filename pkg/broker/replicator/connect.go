@@ -54,7 +54,8 @@ func (s *session) open(ctx context.Context, to *remote, a attempt) (err error) {
 	r := s.replicator
 	m, name := r.manager, r.topic.name
 	o := client.PipeOptions{
-		Topic: name, Name: naming.ReplicatorProducer(m.cluster, r.peer.name), Metadata: map[string]string{replication.KeyLog: r.topic.log},
+		Topic: name, Name: naming.ReplicatorProducer(m.cluster, r.peer.name),
+		Metadata:        map[string]string{replication.KeyLog: r.topic.log},
 		ConnectionGroup: strconv.Itoa(int(crc32.ChecksumIEEE([]byte(name.String())) % uint32(m.opts.Connections))),
 		Receipt:         s.receive, Writable: r.wake, Ended: func(err error) { r.exec.PostFunc(func() { r.ended(s, err) }) },
 	}
@@ -72,8 +73,10 @@ func (s *session) open(ctx context.Context, to *remote, a attempt) (err error) {
 	if !a.create && client.HasCode(err, pulsarpb.ServerError_TopicNotFound) {
 		return errNoTopic
 	}
-	if client.HasCode(err, pulsarpb.ServerError_IncompatibleSchema) { // a Pulsar that enforces validation wants one, and any of its own will do
-		if o.Schema, _, _ = to.Schema(ctx, name.String(), client.LatestSchema); o.Schema != nil {
+	// a Pulsar that enforces validation wants one, and any of its own will do
+	if client.HasCode(err, pulsarpb.ServerError_IncompatibleSchema) {
+		o.Schema, _, _ = to.Schema(ctx, name.String(), client.LatestSchema)
+		if o.Schema != nil {
 			s.pipe, err = to.OpenPipe(ctx, o)
 		}
 	}
@@ -111,7 +114,9 @@ func (s *session) translate(ctx context.Context, version int64) ([]byte, error) 
 		return nil, err
 	}
 	own := stored.Schema
-	theirs, err := s.pipe.RegisterSchema(ctx, &client.Schema{Type: pulsarpb.Schema_Type(own.Type), Data: own.Data, Properties: own.Properties})
+	theirs, err := s.pipe.RegisterSchema(ctx, &client.Schema{
+		Type: pulsarpb.Schema_Type(own.Type), Data: own.Data, Properties: own.Properties,
+	})
 	if client.HasCode(err, pulsarpb.ServerError_IncompatibleSchema) {
 		err = fmt.Errorf("%w: version %d: %w", errSchema, version, err)
 	}

@@ -117,7 +117,8 @@ func (m *Manager) warnOfSnapshots(topicName string) {
 	}
 	m.mu.Unlock()
 	if due {
-		m.log.Warn("replicated subscriptions are not kept in step: another cluster is far behind, or does not replicate the topic back", "topic", topicName)
+		m.log.Warn("replicated subscriptions are not kept in step: another cluster is far behind, or does not replicate the topic back",
+			"topic", topicName)
 	}
 }
 

@@ -81,7 +81,8 @@ func (p *peer) open(ctx context.Context) (*remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.remote, err = openRemote(p.manager, record); err != nil {
+	p.remote, err = openRemote(p.manager, record)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errSettings, err)
 	}
 	return p.remote, nil
@@ -108,7 +109,8 @@ func (p *peer) warn(topicName string, err error) {
 	}
 	p.mu.Unlock()
 	if due && p.manager.life.Err() == nil {
-		p.manager.log.Warn("replication is stopped and will be tried again", "cluster", p.name, "topic", topicName, "blockedOn", reason, "reason", err)
+		p.manager.log.Warn("replication is stopped and will be tried again", "cluster", p.name, "topic", topicName, "blockedOn",
+			reason, "reason", err)
 	}
 }
 

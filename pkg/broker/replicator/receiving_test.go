@@ -51,7 +51,9 @@ func openAsPulsar(t *testing.T, o client.Options, topicName string) *pulsarRepli
 func (p *pulsarReplicator) write(section []byte, marker bool, want string) {
 	p.t.Helper()
 	f := client.NewFrames()
-	f.Bytes = append(protocol.BeginSend(f.Bytes, &protocol.Send{ProducerID: p.pipe.ID(), SequenceID: 42, Marker: marker}), section...)
+	f.Bytes = append(protocol.BeginSend(f.Bytes, &protocol.Send{
+		ProducerID: p.pipe.ID(), SequenceID: 42, Marker: marker,
+	}), section...)
 	protocol.EndSend(f.Bytes)
 	p.pipe.Write(f)
 	select {
@@ -84,7 +86,8 @@ func TestPulsarsReplicator(t *testing.T) {
 	old.send("7:1", 1001, "b")
 	old.send("7:0", 1000, "a")
 	request := replication.Marker{Type: replication.Request, Snapshot: "id"}
-	old.write(check[[]byte](t)(request.Append(nil, "old", "east", time.Now())), true, fmt.Sprint("42:", uint64(replication.MarkerReceipt)))
+	old.write(check[[]byte](t)(request.Append(nil, "old", "east", time.Now())), true,
+		fmt.Sprint("42:", uint64(replication.MarkerReceipt)))
 	old.send("3:0", 2000, "after the Pulsar was set up anew")
 	east.has("a", "b", "after the Pulsar was set up anew")
 
@@ -96,7 +99,8 @@ func TestPulsarsReplicator(t *testing.T) {
 	}
 
 	east.must("POST", ordersAPI+"/maxMessageSize", "500")
-	old.write(check[[]byte](t)(entryformat.AppendSection(nil, fromOld("3:1", 2001), make([]byte, 1000))), false, client.ErrProducerClosed.Error())
+	old.write(check[[]byte](t)(entryformat.AppendSection(nil, fromOld("3:1", 2001), make([]byte, 1000))), false,
+		client.ErrProducerClosed.Error())
 
 	const events = "persistent://acme/shop/" + naming.ChangeEventsTopic
 	newPulsarReplicator(t, east.broker.Self().ServiceURL, events, nil).send("9:0", 1, "a policy")
@@ -106,9 +110,13 @@ func TestPulsarsReplicator(t *testing.T) {
 }
 
 func TestPulsarWithoutTheRightGoesOnAsAnOrdinaryProducer(t *testing.T) {
-	authenticator := check[*auth.Authenticator](t)(auth.New(auth.Options{Providers: []auth.Provider{authtest.RoleAsToken{}}, AnonymousRole: "root"}))
+	authenticator := check[*auth.Authenticator](t)(auth.New(auth.Options{
+		Providers: []auth.Provider{authtest.RoleAsToken{}}, AnonymousRole: "root",
+	}))
 	east := mesh(t, 1, func(o *brokertest.Options) {
-		o.Authenticator, o.Authorization = authenticator, authz.Rules{Enabled: true, Superusers: []string{"root"}, Replicators: []string{"listed"}}
+		o.Authenticator, o.Authorization = authenticator, authz.Rules{
+			Enabled: true, Superusers: []string{"root"}, Replicators: []string{"listed"},
+		}
 	})[0]
 	for role, want := range map[string]int{"listed": 1, "unlisted": 2} {
 		east.must("POST", shopAPI+"/permissions/"+role, `["produce"]`)

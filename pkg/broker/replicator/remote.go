@@ -57,7 +57,8 @@ func openRemote(m *Manager, record catalog.Cluster) (_ *remote, err error) {
 		return nil, errors.New("a field has the wrong type")
 	}
 	if d.AuthenticationPlugin != "" {
-		if r.credentials, err = auth.NewClient(d.AuthenticationPlugin, d.AuthenticationParameters); err != nil {
+		r.credentials, err = auth.NewClient(d.AuthenticationPlugin, d.AuthenticationParameters)
+		if err != nil {
 			return nil, errors.New(strings.Replace(err.Error(), "brokerClientAuthentication", "authentication", 1))
 		}
 	}
@@ -72,7 +73,8 @@ func openRemote(m *Manager, record catalog.Cluster) (_ *remote, err error) {
 			UserAgent: "Geminga/" + m.version})
 	}
 	r.Client, err = client.New(client.Options{
-		URL: brokers, Credentials: r.credentials.Credentials, ListenerName: d.ListenerName, Version: "Geminga " + m.version + " replicator",
+		URL: brokers, Credentials: r.credentials.Credentials, ListenerName: d.ListenerName,
+		Version:          "Geminga " + m.version + " replicator",
 		OperationTimeout: operationTimeout, KeepAlive: keepAlive, Dial: r.connect, Replicator: true,
 	})
 	if err != nil {

@@ -157,7 +157,8 @@ func (r *replicator) acknowledge() {
 	if to.Less(r.skipped) {
 		to = r.skipped
 	}
-	if r.skipped = ledger.Earliest; to != ledger.Earliest && r.topic.name.IsPersistent() {
+	r.skipped = ledger.Earliest
+	if to != ledger.Earliest && r.topic.name.IsPersistent() {
 		r.consumer.Ack(subscription.AckRequest{Type: subscription.AckCumulative, Positions: []ledger.Position{to}})
 	}
 }
@@ -165,7 +166,8 @@ func (r *replicator) acknowledge() {
 // Deliver implements topic.Sink.
 func (r *replicator) Deliver(_ *subscription.Consumer, ds []subscription.Delivery) {
 	for i := range ds {
-		if r.delivered += int64(ds[i].Messages); !r.paused {
+		r.delivered += int64(ds[i].Messages)
+		if !r.paused {
 			r.paused = !r.send(ds[i].Entry.Position, ds[i].Entry.Payload.Data)
 		}
 		ds[i].Entry.Payload.Release()
@@ -183,7 +185,8 @@ func (r *replicator) send(at ledger.Position, entry []byte) bool {
 	var section entryformat.Section
 	var meta entryformat.Metadata
 	s := r.session
-	if section.Parse(entry) != nil || meta.Parse(section.Metadata) != nil || !replication.IsFor(r.peer.name, &meta, section.Metadata) {
+	if section.Parse(entry) != nil || meta.Parse(section.Metadata) != nil ||
+		!replication.IsFor(r.peer.name, &meta, section.Metadata) {
 		if s != nil && s.inFlight() > 0 {
 			s.sent[len(s.sent)-1].through = at
 		} else {
@@ -196,7 +199,8 @@ func (r *replicator) send(at ledger.Position, entry []byte) bool {
 	}
 	c := replication.Copy{From: r.manager.cluster, Position: at, Kafka: entryformat.IsKafkaEntry(entry)}
 	if c.Kafka {
-		if r.kafka = s.pipe.Broker().Features.GetSupportsKafkaBatches(); !r.kafka {
+		r.kafka = s.pipe.Broker().Features.GetSupportsKafkaBatches()
+		if !r.kafka {
 			return r.send(at, kafkabatch.ToPulsar(entry))
 		}
 		if !s.announcedKafka {
@@ -204,7 +208,8 @@ func (r *replicator) send(at ledger.Position, entry []byte) bool {
 		}
 	}
 	if version, has := schemaOf(&meta); has {
-		if c.SchemaVersion, has = s.schemas[version]; !has {
+		c.SchemaVersion, has = s.schemas[version]
+		if !has {
 			r.schema = version
 			return false
 		}
@@ -327,7 +332,8 @@ func (r *replicator) translate(s *session, version int64) {
 
 // ended is called when the other cluster or the network has ended a session.
 func (r *replicator) ended(s *session, err error) {
-	if s.ended = err; r.session != s {
+	s.ended = err
+	if r.session != s {
 		return
 	}
 	if r.consumer != nil {
@@ -354,7 +360,8 @@ func (r *replicator) fail(err error, atConnect bool) {
 		return
 	}
 	r.setFailure(err)
-	if r.atConnect = atConnect; r.backoff >= 8*minBackoff { // a topic that moves is no news
+	r.atConnect = atConnect
+	if r.backoff >= 8*minBackoff { // a topic that moves is no news
 		r.peer.warn(r.topic.name.String(), err)
 	}
 	if r.retry == nil {
@@ -376,7 +383,8 @@ func (r *replicator) Describe(st *topicstats.Replicator) {
 	now, s := time.Now(), r.session
 	out := r.out.Read(now)
 	st.MsgRateOut, st.MsgThroughputOut, st.MsgOutCount, st.BytesOutCount = out.Rate, out.Throughput, out.Count, out.Bytes
-	if st.Connected = s != nil; s != nil {
+	st.Connected = s != nil
+	if s != nil {
 		st.OutboundConnection, st.OutboundConnectedSince = s.pipe.Address(), s.since.Format(time.RFC3339Nano)
 	}
 	switch {

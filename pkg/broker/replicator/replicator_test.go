@@ -49,13 +49,16 @@ func TestMeshOfThreeWithInterleavedProducers(t *testing.T) {
 		for _, from := range all {
 			for i := range 2 {
 				prefix := fmt.Sprint(from.name, i, "-")
-				if own := slices.DeleteFunc(slices.Clone(got), func(s string) bool { return !strings.HasPrefix(s, prefix) }); !slices.Equal(own, numbered(prefix, each)) {
+				own := slices.DeleteFunc(slices.Clone(got), func(s string) bool { return !strings.HasPrefix(s, prefix) })
+				if !slices.Equal(own, numbered(prefix, each)) {
 					t.Errorf("%s has %d messages of %s: %.50q", r.name, len(own), prefix, own)
 				}
 			}
 		}
 		st := r.stats(ordersAPI)
-		if to := st.Replication[r.others[0].name]; len(st.Subscriptions) > 1 || len(st.Publishers) != 2 || !to.Connected || to.MsgOutCount != 2*each || to.MsgInCount != 2*each {
+		to := st.Replication[r.others[0].name]
+		if len(st.Subscriptions) > 1 || len(st.Publishers) != 2 || !to.Connected || to.MsgOutCount != 2*each ||
+			to.MsgInCount != 2*each {
 			t.Errorf("%s: %d subscriptions, %d publishers, %+v", r.name, len(st.Subscriptions), len(st.Publishers), to)
 		}
 	}
@@ -80,10 +83,13 @@ func TestEntriesAreUntouched(t *testing.T) {
 	}
 	for i, body := range []string{"first half, ", "second half", "ciphertext"} {
 		m := metadata()
-		if m.Uuid, m.ChunkId, m.NumChunksFromMsg, m.TotalChunkMsgSize = new("u"), new(int32(i)), new(int32(2)), new(int32(23)); i == 2 {
+		m.Uuid, m.ChunkId, m.NumChunksFromMsg, m.TotalChunkMsgSize = new("u"), new(int32(i)), new(int32(2)), new(int32(23))
+		if i == 2 {
 			m = metadata()
 			m.EncryptionKeys = []*pulsarpb.EncryptionKeys{{Key: new("k"), Value: []byte("v")}}
-			m.Properties = []*pulsarpb.KeyValue{{Key: new(replication.SourceProperty), Value: new("999999:9")}, {Key: new("a"), Value: new("b")}}
+			m.Properties = []*pulsarpb.KeyValue{
+				{Key: new(replication.SourceProperty), Value: new("999999:9")}, {Key: new("a"), Value: new("b")},
+			}
 			m.KafkaBatch = new(true)
 		}
 		if err := p.SendEntry(t.Context(), m, []byte(body), func(id client.MessageID, _ error) { stored <- id }); err != nil {
@@ -95,7 +101,8 @@ func TestEntriesAreUntouched(t *testing.T) {
 	east.awaitSent()
 	west.has("first half, second half", "ciphertext", "later")
 	m := west.messages(orders)[1]
-	if m.Encryption == nil || m.Producer != "p" || m.SequenceID != 7 || m.PublishTime.UnixMilli() != 1234 || m.Properties["a"] != "b" ||
+	if m.Encryption == nil || m.Producer != "p" || m.SequenceID != 7 || m.PublishTime.UnixMilli() != 1234 ||
+		m.Properties["a"] != "b" ||
 		m.Properties[replication.SourceProperty] != fmt.Sprint(last.Ledger, ":", last.Entry) {
 		t.Fatalf("%+v", m)
 	}
@@ -187,7 +194,8 @@ func TestSchemas(t *testing.T) {
 	west.has("plain", "one", "plain again", "two")
 	for i, m := range west.messages(orders) {
 		want := []*client.Schema{nil, first, nil, second}[i]
-		if got, _, _ := west.client.Schema(t.Context(), orders, m.SchemaVersion); (got == nil) != (want == nil) || got != nil && !bytes.Equal(got.Data, want.Data) {
+		got, _, _ := west.client.Schema(t.Context(), orders, m.SchemaVersion)
+		if (got == nil) != (want == nil) || got != nil && !bytes.Equal(got.Data, want.Data) {
 			t.Errorf("%s has the version %d: %+v", m.Payload, m.SchemaVersion, got)
 		}
 	}
@@ -243,7 +251,8 @@ func TestEntriesOfOthersNeedNoConnection(t *testing.T) {
 			west.must("PUT", ordersAPI+"/unload", "")
 		}
 		var page inventory.ReplicationPage
-		if err := json.Unmarshal([]byte(west.must("GET", "/admin/geminga/v1/replication?fresh=true", "")), &page); err != nil || len(page.Clusters) != 1 ||
+		err := json.Unmarshal([]byte(west.must("GET", "/admin/geminga/v1/replication?fresh=true", "")), &page)
+		if err != nil || len(page.Clusters) != 1 ||
 			page.Clusters[0].Backlog != 1 || page.Replicators[0].Topic != orders || page.Replicators[0].Why == "" {
 			t.Fatalf("closed: %t: %+v, %v", unload, page, err)
 		}
@@ -317,7 +326,9 @@ func TestChangesOfTheClusters(t *testing.T) {
 	east.refuses(405, "replicator", "DELETE", ordersAPI+"/subscription/pulsar.repl.west?force=true", "")
 	east.refuses(405, "replicator", "PUT", ordersAPI+"/subscription/pulsar.repl.south", "")
 	east.must("POST", ordersAPI+"/replication", `["east"]`)
-	brokertest.Eventually(t, "no cursor", func() bool { return !strings.Contains(east.must("GET", ordersAPI+"/internalStats", ""), "pulsar.repl") })
+	brokertest.Eventually(t, "no cursor", func() bool {
+		return !strings.Contains(east.must("GET", ordersAPI+"/internalStats", ""), "pulsar.repl")
+	})
 	east.publish("only here")
 	east.must("DELETE", ordersAPI+"/replication", "")
 	east.publish("b")
@@ -345,7 +356,8 @@ func TestWrongRecordOfACluster(t *testing.T) {
 	east, west := pair(t)
 	east.publish("a")
 	east.awaitSent()
-	east.must("POST", "/clusters/west", `{"brokerServiceUrl":"pulsar://127.0.0.1:1","authenticationPlugin":"Kerberos","authenticationParameters":"secret"}`)
+	east.must("POST", "/clusters/west",
+		`{"brokerServiceUrl":"pulsar://127.0.0.1:1","authenticationPlugin":"Kerberos","authenticationParameters":"secret"}`)
 	if st := east.awaitBlocked(west, topicstats.ReasonClusterSettings, "Kerberos"); strings.Contains(st.WhyIdle, "secret") {
 		t.Fatal(st.WhyIdle)
 	}
@@ -368,7 +380,9 @@ func TestLimitsOfClientsDoNotApply(t *testing.T) {
 	west.producer(client.ProducerOptions{})
 	east.publish("a", "b", "c")
 	east.awaitSent()
-	check[*client.Consumer](t)(east.client.Subscribe(t.Context(), client.ConsumerOptions{Topics: []string{orders}, Subscription: "s"}))
+	check[*client.Consumer](t)(east.client.Subscribe(t.Context(), client.ConsumerOptions{
+		Topics: []string{orders}, Subscription: "s",
+	}))
 
 	east.must("POST", shopAPI+"/replicatorDispatchRate", `{"dispatchThrottlingRateInMsg":1,"ratePeriodInSecond":3600}`)
 	east.publish("d", "e", "f")
@@ -394,7 +408,8 @@ func TestUnusedTopicKeepsItsBacklog(t *testing.T) {
 	east, west := pair(t, func(o *brokertest.Options) {
 		o.Rules.SweepInterval, o.Rules.InactiveCheck = 10*time.Millisecond, 10*time.Millisecond
 		if o.ClusterName == "east" {
-			o.Rules.DeleteInactive, o.Rules.InactiveAfter, o.Topic.Backlog.SubscriptionExpiration = true, 50*time.Millisecond, time.Millisecond
+			o.Rules.DeleteInactive, o.Rules.InactiveAfter, o.Topic.Backlog.SubscriptionExpiration = true,
+				50*time.Millisecond, time.Millisecond
 		}
 	})
 	east.link.cut(false)
@@ -402,7 +417,9 @@ func TestUnusedTopicKeepsItsBacklog(t *testing.T) {
 	east.must("DELETE", shopAPI+"/retention", "")
 	east.must("PUT", ordersAPI+"/unload", "")
 	east.must("PUT", ordersAPI+"-unused", "")
-	brokertest.Eventually(t, "an unused topic is deleted", func() bool { return !strings.Contains(east.must("GET", "/persistent/acme/shop", ""), "unused") })
+	brokertest.Eventually(t, "an unused topic is deleted", func() bool {
+		return !strings.Contains(east.must("GET", "/persistent/acme/shop", ""), "unused")
+	})
 	east.link.cut(true)
 	brokertest.Eventually(t, "the message", func() bool { return west.stats(ordersAPI).MsgInCounter == 1 })
 }
@@ -423,7 +440,9 @@ func TestReplicationGoesOnAfterABacklogQuota(t *testing.T) {
 func TestNonPersistentTopic(t *testing.T) {
 	east, west := pair(t)
 	const name = "non-persistent://acme/shop/ticks"
-	k := check[*client.Consumer](t)(west.client.Subscribe(t.Context(), client.ConsumerOptions{Topics: []string{name}, Subscription: "s"}))
+	k := check[*client.Consumer](t)(west.client.Subscribe(t.Context(), client.ConsumerOptions{
+		Topics: []string{name}, Subscription: "s",
+	}))
 	p := east.producer(client.ProducerOptions{Topic: name})
 	brokertest.Eventually(t, "a tick", func() bool {
 		east.send(p, "tick")
@@ -447,7 +466,8 @@ func TestAConsumersSubscriptionWithAReplicatorsNameSurvives(t *testing.T) {
 	east.storage.Get(metadata.CursorKey(key, "model"), func(item metadata.Item, _ error) { model <- item.Value })
 	record := <-model
 	east.storage.Commit(metadata.Txn{Ops: []metadata.Operation{
-		metadata.Put(metadata.CursorKey(key, "pulsar.repl.west"), record), metadata.Put(metadata.CursorKey(key, "pulsar.repl.audit"), record),
+		metadata.Put(metadata.CursorKey(key, "pulsar.repl.west"), record),
+		metadata.Put(metadata.CursorKey(key, "pulsar.repl.audit"), record),
 	}}, func(_ metadata.Outcome, err error) { stored <- err })
 	check[any](t)(nil, <-stored)
 	east.crash()
@@ -472,7 +492,9 @@ func TestAConsumersSubscriptionWithAReplicatorsNameSurvives(t *testing.T) {
 		t.Fatal(got)
 	}
 	for _, name := range []string{"pulsar.repl.west", "pulsar.repl.audit"} {
-		k := check[*client.Consumer](t)(east.client.Subscribe(t.Context(), client.ConsumerOptions{Topics: []string{orders}, Subscription: name}))
+		k := check[*client.Consumer](t)(east.client.Subscribe(t.Context(), client.ConsumerOptions{
+			Topics: []string{orders}, Subscription: name,
+		}))
 		for _, want := range []string{"a", "b"} {
 			if m := check[*client.Message](t)(k.Receive(t.Context())); string(m.Payload) != want {
 				t.Errorf("%s gets %s, want %s", name, m.Payload, want)

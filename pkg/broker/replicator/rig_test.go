@@ -95,7 +95,8 @@ func (c *linkConn) Close() error {
 
 func (c *linkConn) Read(b []byte) (n int, err error) {
 	if c.in == nil {
-		if c.in, err = c.greeting(); err != nil {
+		c.in, err = c.greeting()
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -208,7 +209,9 @@ func (r *region) start() {
 			change(o)
 		}
 	})
-	handler := check[http.Handler](r.t)(admin.New(admin.Options{Broker: admin.BrokerOf(r.broker.Server), Authenticator: r.broker.Options.Authenticator}))
+	handler := check[http.Handler](r.t)(admin.New(admin.Options{
+		Broker: admin.BrokerOf(r.broker.Server), Authenticator: r.broker.Options.Authenticator,
+	}))
 	r.web = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if intercept := r.intercept.Load(); intercept == nil || !(*intercept)(w, request) {
 			handler.ServeHTTP(w, request)
@@ -335,7 +338,9 @@ func (r *region) messages(name string) (all []*client.Message) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), brokertest.Patience)
 	defer cancel()
-	reader := check[*client.Consumer](r.t)(r.client.NewReader(ctx, client.ReaderOptions{Topics: []string{name}, Start: client.Earliest()}))
+	reader := check[*client.Consumer](r.t)(r.client.NewReader(ctx, client.ReaderOptions{
+		Topics: []string{name}, Start: client.Earliest(),
+	}))
 	defer reader.Close(ctx)
 	for check[bool](r.t)(reader.HasNext(ctx)) {
 		all = append(all, check[*client.Message](r.t)(reader.Receive(ctx)))

@@ -15,7 +15,8 @@ import (
 	"geminga/pkg/storage/ledger"
 )
 
-// session is one registration of a replicator's producer. Once it is open it belongs to the replicator's executor, except for inbox.
+// session is one registration of a replicator's producer. Once it is open it belongs to the replicator's executor, except for
+// inbox.
 type session struct {
 	replicator     *replicator
 	remote         *remote
@@ -91,7 +92,9 @@ func (s *session) add(c *replication.Copy, section *entryformat.Section, meta *e
 	}
 	s.frames.Bytes = b
 
-	e := sentEntry{expected: receipt{sequence: meta.SequenceID}, through: c.Position, size: int32(len(b) - start), messages: meta.NumMessages}
+	e := sentEntry{
+		expected: receipt{sequence: meta.SequenceID}, through: c.Position, size: int32(len(b) - start), messages: meta.NumMessages,
+	}
 	if s.bySource {
 		e.expected = receipt{uint64(c.Position.Ledger), uint64(c.Position.Entry)}
 	}
@@ -180,7 +183,8 @@ func (s *session) takeReceipts() (c confirmed, err error) {
 	}
 	s.bytes -= int(c.bytes)
 	if s.inFlight() == 0 {
-		if s.sent, s.head = s.sent[:0], 0; cap(s.sent) > mostKept {
+		s.sent, s.head = s.sent[:0], 0
+		if cap(s.sent) > mostKept {
 			s.sent, s.taken = nil, nil
 		}
 	}

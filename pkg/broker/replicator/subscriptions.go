@@ -144,7 +144,8 @@ func (s *subscriptionSync) update(name string, acknowledged ledger.Position) {
 		if r == nil || state == (updateState{there, true}) {
 			continue
 		}
-		if all = false; known && !state.received || r.failing.Load() {
+		all = false
+		if known && !state.received || r.failing.Load() {
 			continue
 		}
 		s.updates[key] = updateState{there: there}
@@ -168,7 +169,8 @@ func (s *subscriptionSync) sendUpdate(r *replicator, key updateKey, snapshot rep
 }
 
 func (s *subscriptionSync) updated(key updateKey, snapshot replication.Snapshot, ok bool) {
-	if s.updates[key] = (updateState{snapshot.Remote[key.cluster], true}); !ok {
+	s.updates[key] = updateState{snapshot.Remote[key.cluster], true}
+	if !ok {
 		delete(s.updates, key)
 		return
 	}
@@ -176,7 +178,8 @@ func (s *subscriptionSync) updated(key updateKey, snapshot replication.Snapshot,
 		return
 	}
 	for cluster, there := range snapshot.Remote {
-		if state := s.updates[updateKey{key.subscription, cluster}]; s.byCluster[cluster] != nil && state != (updateState{there, true}) {
+		state := s.updates[updateKey{key.subscription, cluster}]
+		if s.byCluster[cluster] != nil && state != (updateState{there, true}) {
 			return
 		}
 	}
@@ -206,7 +209,8 @@ func (s *subscriptionSync) take(from string, entry []byte) {
 func (s *subscriptionSync) follow(from string, m replication.Marker) {
 	failed := func(err error) {
 		if err != nil && s.part.Running() {
-			s.manager.log.Warn("a subscription does not follow another cluster", "topic", s.name.String(), "subscription", m.Subscription, "cluster", from, "reason", err)
+			s.manager.log.Warn("a subscription does not follow another cluster", "topic", s.name.String(), "subscription", m.Subscription,
+				"cluster", from, "reason", err)
 		}
 	}
 	if err := serving.CheckSubscriptionName(m.Subscription); err != nil {

@@ -19,7 +19,9 @@ func (r *region) consume(n int) (payloads []string) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), brokertest.Patience)
 	defer cancel()
-	k := check[*client.Consumer](r.t)(r.client.Subscribe(ctx, client.ConsumerOptions{Topics: []string{orders}, Subscription: "billing"}))
+	k := check[*client.Consumer](r.t)(r.client.Subscribe(ctx, client.ConsumerOptions{
+		Topics: []string{orders}, Subscription: "billing",
+	}))
 	defer k.Close(ctx)
 	for range n {
 		m := check[*client.Message](r.t)(k.Receive(ctx))
@@ -57,7 +59,8 @@ func awaitQuiet(all ...*region) {
 		for _, r := range all {
 			written += r.link.written.Load()
 		}
-		if quiet++; written != before {
+		quiet++
+		if written != before {
 			before, quiet = written, 0
 		}
 		brokertest.Elapse(10 * time.Millisecond)
@@ -92,7 +95,8 @@ func TestConsumerChangesRegion(t *testing.T) {
 					t.Errorf("%s stores more than messages: %s", r.name, text)
 				}
 			}
-			if text := east.must("GET", ordersAPI+"/lastMessageId", ""); !strings.Contains(text, fmt.Sprintf(`"entryId":%d,`, last.Entry)) {
+			if text := east.must("GET", ordersAPI+"/lastMessageId", ""); !strings.Contains(text,
+				fmt.Sprintf(`"entryId":%d,`, last.Entry)) {
 				t.Errorf("last message: %s, want %v", text, last)
 			}
 		})
@@ -132,7 +136,9 @@ func TestUpdateSkipsNoMessageThatIsStillOnItsWay(t *testing.T) {
 		got = east.consume(1)[0]
 	}
 	awaitQuiet(east)
-	if waiting, backlog := west.stats(ordersAPI).Replication["east"].ReplicationBacklog, west.stats(ordersAPI).Subscriptions["billing"].MsgBacklog; waiting < 2 || backlog < waiting {
+	waiting, backlog := west.stats(ordersAPI).Replication["east"].ReplicationBacklog,
+		west.stats(ordersAPI).Subscriptions["billing"].MsgBacklog
+	if waiting < 2 || backlog < waiting {
 		t.Fatalf("%d entries are not in east, and the backlog is %d", waiting, backlog)
 	}
 }
@@ -159,7 +165,8 @@ func TestAcknowledgeReplicated(t *testing.T) {
 	east.publish("c")
 	east.awaitSent()
 	for entry, want := range []string{`{"acknowledged":2,"reached":true}`, `{"acknowledged":0,"reached":true}`} {
-		if got := west.must("POST", billing+"/acknowledgeReplicated", fmt.Sprintf(`{"cluster":"east","ledgerId":%d,"entryId":%d}`, mark.Ledger, mark.Entry)); got != want {
+		if got := west.must("POST", billing+"/acknowledgeReplicated",
+			fmt.Sprintf(`{"cluster":"east","ledgerId":%d,"entryId":%d}`, mark.Ledger, mark.Entry)); got != want {
 			t.Fatalf("call %d: %s", entry, got)
 		}
 	}

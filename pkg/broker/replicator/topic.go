@@ -96,7 +96,8 @@ func (t *topicReplicators) subscribe(r *replicator) {
 			return
 		}
 		if !errors.Is(err, refusal.ErrNotReady) && !errors.Is(err, refusal.ErrConsumerClosed) {
-			t.manager.log.Warn("replicator cannot read, and will try again", "topic", t.name.String(), "cluster", r.peer.name, "reason", err)
+			t.manager.log.Warn("replicator cannot read, and will try again", "topic", t.name.String(), "cluster",
+				r.peer.name, "reason", err)
 		}
 		t.exec.PostFunc(func() { t.exec.After(time.Second, executor.Func(func() { t.subscribe(r) })) })
 	})

@@ -99,7 +99,8 @@ func parseHidden(payload []byte, e StoredEntry) (StoredEntry, error) {
 	if err := cmp.Or(section.Parse(payload), md.Parse(section.Metadata), e.Broker.Parse(section.BrokerEntry)); err != nil {
 		return e, err
 	}
-	if e.Metadata = (&pulsarpb.MessageMetadata{PublishTime: &md.PublishTime}); md.IsMarker {
+	e.Metadata = &pulsarpb.MessageMetadata{PublishTime: &md.PublishTime}
+	if md.IsMarker {
 		e.Metadata.MarkerType = &md.Marker
 	}
 	return e, nil
@@ -121,7 +122,9 @@ func parseEntry(payload []byte) (e StoredEntry, err error) {
 	return e, err
 }
 
-func (m *Messages) findEntry(ctx context.Context, name naming.TopicName, find func(*Loaded, func(ledger.Position, error))) (MessageID, error) {
+func (m *Messages) findEntry(
+	ctx context.Context, name naming.TopicName, find func(*Loaded, func(ledger.Position, error)),
+) (MessageID, error) {
 	p, err := onTopic(ctx, m.caller, name, find)
 	return IDAt(p), err
 }
@@ -151,7 +154,9 @@ func (m *Messages) FindInBacklog(ctx context.Context, name naming.TopicName, sub
 
 // FindNth returns entry n, counted from 1 at either end of the topic, or the nearest one.
 func (m *Messages) FindNth(ctx context.Context, name naming.TopicName, n int64, fromEnd bool) (MessageID, error) {
-	return m.findEntry(ctx, name, func(lt *Loaded, done func(ledger.Position, error)) { done(lt.Topic.Finder().FindNth(n, fromEnd)) })
+	return m.findEntry(ctx, name, func(lt *Loaded, done func(ledger.Position, error)) {
+		done(lt.Topic.Finder().FindNth(n, fromEnd))
+	})
 }
 
 // FindTime returns the first entry that was published at a time or later.
@@ -171,7 +176,9 @@ func (m *Messages) View(ctx context.Context, name naming.TopicName) (managedledg
 
 // LastMessage returns where a topic ends.
 func (m *Messages) LastMessage(ctx context.Context, name naming.TopicName) (MessagePosition, error) {
-	last, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func(subscription.LastMessage, error)) { lt.Topic.Finder().LastMessage(done) })
+	last, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func(subscription.LastMessage, error)) {
+		lt.Topic.Finder().LastMessage(done)
+	})
 	return MessagePosition{MessageID: IDAt(last.Position), BatchIndex: last.BatchIndex}, err
 }
 

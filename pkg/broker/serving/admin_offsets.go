@@ -39,7 +39,8 @@ func (m *Messages) OffsetRange(ctx context.Context, name naming.TopicName, milli
 }
 
 func rangeOf(ctx context.Context, log *offsetlog.Log, millis *int64) (r OffsetRange, err error) {
-	if r.Start, err = jobs.Await(ctx, "start of the log", log.Start); err != nil {
+	r.Start, err = jobs.Await(ctx, "start of the log", log.Start)
+	if err != nil {
 		return r, err
 	}
 	r.End = max(r.Start, log.End()) // before the search, so that a record which comes in between is not passed over

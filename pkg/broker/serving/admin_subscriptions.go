@@ -24,21 +24,25 @@ type Subscriptions struct {
 // ErrSubscriptionExists says that a subscription of the name is there already.
 var ErrSubscriptionExists = errors.New("the topic has this subscription already")
 
-// ListSubscriptions returns the names of a topic's durable subscriptions. For a partitioned topic any broker can answer, and opens
-// no partition.
+// ListSubscriptions returns the names of a topic's durable subscriptions. For a partitioned topic any broker can answer, and
+// opens no partition.
 func (s *Subscriptions) ListSubscriptions(ctx context.Context, name naming.TopicName) ([]string, error) {
 	n, err := s.catalog.Partitions(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	if n == 0 {
-		return onTopic(ctx, s.caller, name, func(lt *Loaded, done func([]string, error)) { done(lt.Topic.Subscriptions().Durable(), nil) })
+		return onTopic(ctx, s.caller, name, func(lt *Loaded, done func([]string, error)) {
+			done(lt.Topic.Subscriptions().Durable(), nil)
+		})
 	}
 	return s.catalog.SubscriptionsOfPartitions(ctx, name, n)
 }
 
 // CreateSubscription makes a durable subscription whose first message is start, and the topic if clients could make it.
-func (s *Subscriptions) CreateSubscription(ctx context.Context, name naming.TopicName, subscription string, start MessageID, properties map[string]string) error {
+func (s *Subscriptions) CreateSubscription(
+	ctx context.Context, name naming.TopicName, subscription string, start MessageID, properties map[string]string,
+) error {
 	if err := checkSubscription(subscription, properties); err != nil {
 		return err
 	}
@@ -68,14 +72,18 @@ func (s *Subscriptions) DeleteSubscription(ctx context.Context, name naming.Topi
 }
 
 // SubscriptionProperties returns a map that the caller must not change.
-func (s *Subscriptions) SubscriptionProperties(ctx context.Context, name naming.TopicName, subscription string) (map[string]string, error) {
+func (s *Subscriptions) SubscriptionProperties(
+	ctx context.Context, name naming.TopicName, subscription string,
+) (map[string]string, error) {
 	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(map[string]string, error)) {
 		lt.Topic.Subscriptions().Properties(subscription, done)
 	})
 }
 
 // SetSubscriptionProperties replaces all properties of a subscription.
-func (s *Subscriptions) SetSubscriptionProperties(ctx context.Context, name naming.TopicName, subscription string, properties map[string]string) error {
+func (s *Subscriptions) SetSubscriptionProperties(
+	ctx context.Context, name naming.TopicName, subscription string, properties map[string]string,
+) error {
 	if err := checkSubscription(subscription, properties); err != nil {
 		return err
 	}
@@ -91,7 +99,9 @@ func (s *Subscriptions) ClearBacklog(ctx context.Context, name naming.TopicName,
 
 // Skip acknowledges the first entries of a backlog.
 func (s *Subscriptions) Skip(ctx context.Context, name naming.TopicName, subscription string, entries int64) error {
-	return s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.Subscriptions().Skip(subscription, entries, done) })
+	return s.caller.call(ctx, name, func(lt *Loaded, done func(error)) {
+		lt.Topic.Subscriptions().Skip(subscription, entries, done)
+	})
 }
 
 // Expire acknowledges the messages of a subscription that are older than age; of all durable ones for "".
@@ -121,7 +131,9 @@ func (s *Subscriptions) ResetToTime(ctx context.Context, name naming.TopicName, 
 }
 
 // AnalyzeBacklog counts the messages of a backlog from a position, within a time limit.
-func (s *Subscriptions) AnalyzeBacklog(ctx context.Context, name naming.TopicName, sub string, from MessagePosition, within time.Duration) (subscription.Analysis, error) {
+func (s *Subscriptions) AnalyzeBacklog(
+	ctx context.Context, name naming.TopicName, sub string, from MessagePosition, within time.Duration,
+) (subscription.Analysis, error) {
 	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(subscription.Analysis, error)) {
 		lt.Topic.Subscriptions().Analyze(sub, from.inTopic().Position, within, done)
 	})

@@ -57,8 +57,8 @@ func (t *Topics) createNonPersistent(ctx context.Context, name naming.TopicName)
 	return err
 }
 
-// DeleteTopic deletes a topic without partitions, or one partition, with its messages and subscriptions. Connected clients make it
-// fail with topic.ErrInUse. With force they are closed instead, and even a topic that cannot be opened is deleted. A client
+// DeleteTopic deletes a topic without partitions, or one partition, with its messages and subscriptions. Connected clients make
+// it fail with topic.ErrInUse. With force they are closed instead, and even a topic that cannot be opened is deleted. A client
 // that reconnects may create the topic again.
 func (t *Topics) DeleteTopic(ctx context.Context, name naming.TopicName, force bool) error {
 	if ok, err := t.catalog.IsCreated(ctx, name); !ok {

@@ -53,7 +53,8 @@ func (lt *Loaded) options(p *policy.Policies) topic.Options {
 	o := lt.topics.dynamic.Load().Topic
 	limit := func(option *int, n *int32, none int) {
 		if n != nil {
-			if *option = int(*n); *n == 0 {
+			*option = int(*n)
+			if *n == 0 {
 				*option = none
 			}
 		}
@@ -71,7 +72,8 @@ func (lt *Loaded) options(p *policy.Policies) topic.Options {
 	lt.setDispatchRates(&o, p)
 	if d := p.DelayedDelivery; d != nil {
 		o.Subscriptions.DelayedDeliveryDisabled = !d.Active
-		o.Subscriptions.DelayedDeliveryTickTime = cmp.Or(policy.Duration(d.TickMillis, time.Millisecond), o.Subscriptions.DelayedDeliveryTickTime)
+		o.Subscriptions.DelayedDeliveryTickTime = cmp.Or(policy.Duration(d.TickMillis, time.Millisecond),
+			o.Subscriptions.DelayedDeliveryTickTime)
 	}
 	if seconds := p.DeduplicationInterval; seconds != nil { // 0: only by the number of entries
 		o.Dedup.SnapshotInterval = cmp.Or(time.Duration(*seconds)*time.Second, math.MaxInt64)

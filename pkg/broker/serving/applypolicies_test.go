@@ -43,7 +43,9 @@ func TestNamespaceRates(t *testing.T) {
 		t.Errorf("a topic that is opened later has %v", r)
 	}
 	s.Change(func(o *broker.Options) { o.Admission.TopicRate = serving.Rate{Messages: 8} })
-	brokertest.Eventually(t, "the broker's new rate", func() bool { return rateOf(s, "persistent://public/other/x") == serving.Rate{Messages: 8} })
+	brokertest.Eventually(t, "the broker's new rate", func() bool {
+		return rateOf(s, "persistent://public/other/x") == serving.Rate{Messages: 8}
+	})
 	if r := rateOf(s, brokertest.Name(1)); r != want {
 		t.Errorf("after the broker's has changed: %v", r)
 	}
@@ -71,7 +73,8 @@ func TestNamespaceRateOfNull(t *testing.T) {
 		if err := brokertest.SetPublishRate(t.Context(), d, ns, want); err != nil {
 			t.Errorf("%s: %v", policies, err)
 		}
-		if p, _, err := d.Policies.PoliciesOfNamespace(t.Context(), ns); err != nil || p.PublishRate[d.Policies.ClusterName()].Messages != want.Messages {
+		if p, _, err := d.Policies.PoliciesOfNamespace(t.Context(), ns); err != nil ||
+			p.PublishRate[d.Policies.ClusterName()].Messages != want.Messages {
 			t.Errorf("%s: %v %v", policies, p, err)
 		}
 	}

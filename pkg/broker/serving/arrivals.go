@@ -24,7 +24,9 @@ func (ts *Registry) BundleArrived(b *ownership.Bundle) {
 				return
 			}
 			if ts.Serving(name.String()) == nil { // a failure is logged where it happens
-				_, _ = jobs.Await(ts.life.Context, name.String(), func(done func(*Loaded, error)) { ts.openIf(ts.catalog.Exists, name, b, done) })
+				_, _ = jobs.Await(ts.life.Context, name.String(), func(done func(*Loaded, error)) {
+					ts.openIf(ts.catalog.Exists, name, b, done)
+				})
 			}
 		}
 		b.AllOpened()

@@ -43,7 +43,8 @@ func (lt *Loaded) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
 }
 
 var quotaActionNames = map[string]topic.QuotaAction{
-	policy.HoldProducers: topic.HoldProducers, policy.RefuseProducers: topic.RefuseProducers, policy.EvictBacklog: topic.EvictBacklog,
+	policy.HoldProducers: topic.HoldProducers, policy.RefuseProducers: topic.RefuseProducers,
+	policy.EvictBacklog: topic.EvictBacklog,
 }
 
 // RetentionOf returns the broker's retention as a policy.

@@ -23,7 +23,8 @@ func TestNothingIsDeletedBeforeStoredSettingsCount(t *testing.T) {
 			}
 		}, func(g *brokertest.Stage) {
 			d, ctx, n := g.Broker.Services(), g.T.Context(), brokertest.Parse(t, brokertest.Name(1))
-			brokertest.Steps(t, d.Subscriptions.CreateSubscription(ctx, n, "s", serving.MessageID{Ledger: -1, Entry: -1}, nil), nil, d.Topics.CreateTopic(ctx, brokertest.Parse(t, brokertest.Name(2))), nil)
+			brokertest.Steps(t, d.Subscriptions.CreateSubscription(ctx, n, "s", serving.MessageID{Ledger: -1, Entry: -1}, nil), nil,
+				d.Topics.CreateTopic(ctx, brokertest.Parse(t, brokertest.Name(2))), nil)
 			g.Publish(1, 0, "a")
 			for prefix, begin := range watches {
 				if prefix != late {

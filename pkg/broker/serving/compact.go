@@ -96,7 +96,9 @@ func (lt *Loaded) compact(limit func() ledger.Position) error {
 }
 
 // compactInRounds compacts at least what is stored now, within the bounds.
-func (lt *Loaded) compactInRounds(log *managedledger.ManagedLedger, b compactionBounds) (work topicstats.CompactionWork, _ error) {
+func (lt *Loaded) compactInRounds(
+	log *managedledger.ManagedLedger, b compactionBounds,
+) (work topicstats.CompactionWork, _ error) {
 	if b.limit == ledger.Earliest && log.Compacted() == nil {
 		return work, nil
 	}
@@ -204,7 +206,8 @@ func (c *compactionRun) pass(visit func([]ledger.Entry) error) error {
 		read += int64(len(entries))
 		committed := entries[:0]
 		for _, e := range entries {
-			if e.Payload.Data, err = c.offsets.stamp(c, e); err != nil {
+			e.Payload.Data, err = c.offsets.stamp(c, e)
+			if err != nil {
 				return err
 			}
 			if c.loaded.Topic.Judge(e.Payload.Data, e.Position) == txnbuffer.Committed {
@@ -254,7 +257,8 @@ func (c *compactionRun) keep(entries []ledger.Entry) error {
 		if err != nil {
 			return err
 		}
-		if e.Payload.Data = rest.Payload; rest.Payload != nil {
+		e.Payload.Data = rest.Payload
+		if rest.Payload != nil {
 			kept, c.lastIndex = append(kept, sharedlog.CompactedEntry{Entry: e, Messages: rest.Messages}), rest.LastIndex
 			c.work.BytesWritten += int64(len(rest.Payload))
 		}

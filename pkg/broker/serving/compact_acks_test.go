@@ -106,7 +106,9 @@ func TestAdminTakesNoOtherCompactedMessage(t *testing.T) {
 	for _, move := range []string{"expire", "reset"} {
 		afterDelivery(t, func(c *compactedTopic, ids []*pulsarpb.MessageIdData) {
 			d, first := c.Broker.Services(), c.numbers[idText(ids[2])]
-			at := serving.MessagePosition{MessageID: serving.MessageID{int64(ids[2].GetLedgerId()), int64(ids[2].GetEntryId())}, BatchIndex: -1}
+			at := serving.MessagePosition{
+				MessageID: serving.MessageID{int64(ids[2].GetLedgerId()), int64(ids[2].GetEntryId())}, BatchIndex: -1,
+			}
 			do := d.Subscriptions.Reset
 			if move == "expire" {
 				do, first = d.Subscriptions.ExpireTo, first+1

@@ -19,13 +19,15 @@ func TestCompactionCutShort(t *testing.T) {
 				c.Cluster.Delay(1, each)
 			}
 			for i := range 16 {
-				if c.publishSome(); i == 9 {
+				c.publishSome()
+				if i == 9 {
 					c.compact()
 				}
 			}
 			delay(10 * time.Millisecond)
 			brokertest.Steps(c.T, d.Topics.Compact(ctx, c.name), nil)
-			if brokertest.Elapse(time.Duration(n/2) * 7 * time.Millisecond); n%2 == 0 {
+			brokertest.Elapse(time.Duration(n/2) * 7 * time.Millisecond)
+			if n%2 == 0 {
 				c.reopen()
 			} else {
 				brokertest.Steps(c.T, d.Topics.Truncate(ctx, c.name), nil)

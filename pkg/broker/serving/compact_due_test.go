@@ -23,7 +23,8 @@ func TestTimeMakesAKafkaTopicDueForCompaction(t *testing.T) {
 				k.T.Helper()
 				brokertest.Elapse(d)
 				due := !want
-				if k.on(func(t *topic.Topic) { t.Compaction().Due(func(is bool) { due = is }) }); due != want {
+				k.on(func(t *topic.Topic) { t.Compaction().Due(func(is bool) { due = is }) })
+				if due != want {
 					k.T.Fatalf("keys expire: %t; after %v more, due is %t", expire, d, due)
 				}
 			}
@@ -45,7 +46,8 @@ func TestRetentionEndsTheKeysOfATopicThatIsNoLongerCompacted(t *testing.T) {
 		onKafkaTopic(t, 0, func(k *kafkaTopic) {
 			k.produce(kafkatest.Record{Key: []byte("k"), Value: []byte("v")})
 			brokertest.Steps(t, k.Broker.Catalog.Policies.EditTopicPolicies(k.T.Context(), k.name, func(p *policy.Policies) {
-				p.Retention, p.CompactionThreshold, p.Kafka = &policy.Retention{Minutes: 60, MB: -1}, new(int64(0)), &policy.KafkaTopic{KeysExpire: expire}
+				p.Retention, p.CompactionThreshold, p.Kafka = &policy.Retention{Minutes: 60, MB: -1}, new(int64(0)),
+					&policy.KafkaTopic{KeysExpire: expire}
 			}), nil)
 			k.compact()
 			startAfter := func(d time.Duration) (start int64) {

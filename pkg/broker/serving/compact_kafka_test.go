@@ -63,7 +63,9 @@ func (k *kafkaTopic) connect() {
 	k.loaded = k.Broker.Topics.Serving(k.name.String())
 	k.on(func(t *topic.Topic) {
 		t.OpenOffsets(func(log *offsetlog.Log, _ error) {
-			t.AddProducer(topic.ProducerRequest{Kafka: true, Sink: k}, func(p *topic.Producer, _ int64, _ error) { k.log, k.producer = log, p })
+			t.AddProducer(topic.ProducerRequest{Kafka: true, Sink: k}, func(p *topic.Producer, _ int64, _ error) {
+				k.log, k.producer = log, p
+			})
 		})
 	})
 }
@@ -93,7 +95,8 @@ func (k *kafkaTopic) produceSome() {
 func (k *kafkaTopic) compact() {
 	latest, now := map[string]int64{}, time.Now()
 	for _, r := range k.records {
-		if latest[string(r.Key)] = r.Offset; k.compactedAt[r.Offset].IsZero() {
+		latest[string(r.Key)] = r.Offset
+		if k.compactedAt[r.Offset].IsZero() {
 			k.compactedAt[r.Offset] = now
 		}
 	}
@@ -112,7 +115,8 @@ func (k *kafkaTopic) fetch(at offsetlog.Position) offsetlog.Position {
 		var f offsetlog.Fetched
 		var err error
 		k.log.Read(at, k.rnd.IntN(500), false, func(fetched offsetlog.Fetched, e error) { f, err = fetched, e })
-		if synctest.Wait(); err != nil || len(f.Entries) == 0 || f.Start != 0 || f.End != k.end {
+		synctest.Wait()
+		if err != nil || len(f.Entries) == 0 || f.Start != 0 || f.End != k.end {
 			k.T.Fatalf("offset %d of %d: %+v, %v", at.Offset, k.end, f, err)
 		}
 		for _, e := range f.Entries {
@@ -126,7 +130,8 @@ func (k *kafkaTopic) fetch(at offsetlog.Position) offsetlog.Position {
 		f.Release()
 	}
 	if !slices.EqualFunc(got, want, func(a, b kafkatest.Record) bool {
-		return a.Offset == b.Offset && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) && (a.Value == nil) == (b.Value == nil)
+		return a.Offset == b.Offset && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) &&
+			(a.Value == nil) == (b.Value == nil)
 	}) {
 		k.T.Fatalf("got %v, want %v", got, want)
 	}
@@ -173,7 +178,8 @@ func TestConsumersGetPastRecordsThatAreCompactedAway(t *testing.T) {
 	onKafkaTopic(t, 0, func(k *kafkaTopic) {
 		k.produce(kafkatest.Record{Key: []byte("k"), Value: []byte("v")}, kafkatest.Record{Key: []byte("k")})
 		for _, left := range []int{1, 0} {
-			if k.compact(); len(k.records) != left {
+			k.compact()
+			if len(k.records) != left {
 				t.Fatalf("the model has %v", k.records)
 			}
 			k.fetch(offsetlog.Position{})
@@ -199,7 +205,8 @@ func TestPeekConvertsAKafkaBatch(t *testing.T) {
 	onKafkaTopic(t, 0, func(k *kafkaTopic) {
 		k.produce(kafkatest.Record{Key: []byte("k"), Value: []byte("first")}, kafkatest.Record{Value: []byte("second")})
 		e, err := k.Broker.Services().Messages.ReadEntry(k.T.Context(), k.name, int64(k.last.Ledger), int64(k.last.Entry))
-		if err != nil || e.Metadata.GetPartitionKey() != "k" || e.Metadata.GetNumMessagesInBatch() != 2 || !bytes.HasSuffix(e.Body, []byte("second")) {
+		if err != nil || e.Metadata.GetPartitionKey() != "k" || e.Metadata.GetNumMessagesInBatch() != 2 ||
+			!bytes.HasSuffix(e.Body, []byte("second")) {
 			t.Errorf("%+v, %v", e, err)
 		}
 	})

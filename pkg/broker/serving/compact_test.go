@@ -45,7 +45,8 @@ func (c *compactedTopic) publishSome() {
 		if c.rnd.IntN(5) == 0 {
 			kv.value = ""
 		}
-		if c.want, meta.PartitionKey = append(c.want, kv), &kv.key; size > 0 {
+		c.want, meta.PartitionKey = append(c.want, kv), &kv.key
+		if size > 0 {
 			head, _ := proto.Marshal(&pulsarpb.SingleMessageMetadata{PartitionKey: &kv.key, PayloadSize: new(int32(len(kv.value)))})
 			meta.NumMessagesInBatch, body = new(int32(size)), append(binary.BigEndian.AppendUint32(body, uint32(len(head))), head...)
 		}
@@ -81,7 +82,9 @@ func (c *compactedTopic) reopen() {
 func (c *compactedTopic) consumer(durable bool) *brokertest.Peer {
 	p := c.Join()
 	_ = p.Conn.SetDeadline(time.Now().Add(time.Hour))
-	cmd := brokertest.Subscribing{Topic: brokertest.Name(1), Name: fmt.Sprint("durable-", durable), Id: 1, Transient: !durable}.Command(p.Id())
+	cmd := brokertest.Subscribing{
+		Topic: brokertest.Name(1), Name: fmt.Sprint("durable-", durable), Id: 1, Transient: !durable,
+	}.Command(p.Id())
 	cmd.Subscribe.ReadCompacted = new(true)
 	p.Succeeds(cmd)
 	p.Flow(1, 3)
@@ -135,7 +138,9 @@ func (c *compactedTopic) read() {
 	defer p.Conn.Close()
 	ids := c.gets(p, 0)
 	p.Send(&pulsarpb.BaseCommand{
-		Type: pulsarpb.BaseCommand_GET_LAST_MESSAGE_ID.Enum(), GetLastMessageId: &pulsarpb.CommandGetLastMessageId{ConsumerId: new(uint64(1)), RequestId: p.Id()},
+		Type: pulsarpb.BaseCommand_GET_LAST_MESSAGE_ID.Enum(), GetLastMessageId: &pulsarpb.CommandGetLastMessageId{
+			ConsumerId: new(uint64(1)), RequestId: p.Id(),
+		},
 	})
 	last := p.Expect(pulsarpb.BaseCommand_GET_LAST_MESSAGE_ID_RESPONSE).GetLastMessageIdResponse.LastMessageId
 	if n := len(ids); n == 0 && int64(last.GetEntryId()) != -1 || n > 0 && idText(last) != idText(ids[n-1]) {
@@ -151,7 +156,8 @@ func (c *compactedTopic) consume(most int) {
 	if ids = ids[:min(most, len(ids))]; len(ids) == 0 {
 		return
 	}
-	if c.acked = c.numbers[idText(ids[len(ids)-1])] + 1; c.rnd.IntN(2) == 0 {
+	c.acked = c.numbers[idText(ids[len(ids)-1])] + 1
+	if c.rnd.IntN(2) == 0 {
 		p.Ack(1, pulsarpb.CommandAck_Cumulative, ids[len(ids)-1])
 		return
 	}
@@ -166,7 +172,9 @@ func onCompactedTopic(t *testing.T, seed uint64, threshold int64, test func(*com
 		o.Compaction.Check, o.Rules.DeleteInactive, o.Topic.AppendIndex = time.Minute, true, seed%2 == 1
 	}, func(g *brokertest.Stage) {
 		setPolicies(g, policy.Policies{CompactionThreshold: &threshold})
-		test(&compactedTopic{Stage: g, rnd: rand.New(rand.NewPCG(seed, 0)), name: brokertest.Parse(t, brokertest.Name(1)), numbers: map[string]int{}})
+		test(&compactedTopic{
+			Stage: g, rnd: rand.New(rand.NewPCG(seed, 0)), name: brokertest.Parse(t, brokertest.Name(1)), numbers: map[string]int{},
+		})
 	})
 }
 
@@ -208,7 +216,8 @@ func TestRandomCompaction(t *testing.T) {
 func TestCompactionThreshold(t *testing.T) {
 	onCompactedTopic(t, 0, 2000, func(c *compactedTopic) {
 		for n := range 100 {
-			if c.publishSome(); n == 12 {
+			c.publishSome()
+			if n == 12 {
 				brokertest.Elapse(time.Hour)
 				c.read()
 			}

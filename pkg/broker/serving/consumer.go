@@ -33,7 +33,8 @@ func checkSubscription(name string, properties map[string]string) error {
 		return err
 	}
 	if stored, _ := json.Marshal(properties); len(stored) > maxSubscriptionProperties {
-		return fmt.Errorf("subscription properties of %d bytes, more than %d: %w", len(stored), maxSubscriptionProperties, refusal.ErrNotAllowed)
+		return fmt.Errorf("subscription properties of %d bytes, more than %d: %w", len(stored), maxSubscriptionProperties,
+			refusal.ErrNotAllowed)
 	}
 	return nil
 }
@@ -94,7 +95,8 @@ func (k *Consumer) awaitSubscribeRate() {
 	lt, r := k.Loaded, k.request
 	if r.Client.Gone() {
 		k.done(nil, refusal.ErrConsumerClosed)
-	} else if wait := lt.subscribes.pass(subscriber{r.Host, r.ConsumerName, r.ConsumerID}, lt.subscribeRate(), time.Now()); wait > 0 {
+	} else if wait := lt.subscribes.pass(subscriber{r.Host, r.ConsumerName, r.ConsumerID}, lt.subscribeRate(),
+		time.Now()); wait > 0 {
 		lt.Exec.After(wait, executor.Func(k.awaitSubscribeRate))
 	} else {
 		k.checkSchema()
@@ -119,10 +121,12 @@ func (k *Consumer) register(probed bool) {
 	r.Existing, r.Schema = !lt.policies.Load().AutoSubscriptionCreation.Allow, nil
 	lt.Topic.Subscribe(r.Request, func(t *subscription.Consumer, err error) {
 		full := errors.Is(err, refusal.ErrTooManyConsumers)
-		taken := full || errors.Is(err, refusal.ErrConsumerBusy) || errors.Is(err, refusal.ErrConsumerAssign) || errors.Is(err, refusal.ErrTypeMismatch)
+		taken := full || errors.Is(err, refusal.ErrConsumerBusy) || errors.Is(err, refusal.ErrConsumerAssign) ||
+			errors.Is(err, refusal.ErrTypeMismatch)
 		switch {
 		case taken && !probed:
-			lt.retryIfGone(lt.clients.consumerConns(r.Subscription, full), r.Client, func() { k.register(true) }, func() { k.done(nil, err) })
+			lt.retryIfGone(lt.clients.consumerConns(r.Subscription, full), r.Client, func() { k.register(true) },
+				func() { k.done(nil, err) })
 		case err != nil:
 			k.done(nil, err)
 		default:

@@ -62,8 +62,8 @@ func TestDeleteTopic(t *testing.T) {
 	}
 }
 
-// TestDeleteTopicThatCannotBeOpened: its ledgers are in a group without a quorum, and a client wants it all the same. By force it goes, and
-// the ledgers when the group is back.
+// TestDeleteTopicThatCannotBeOpened: its ledgers are in a group without a quorum, and a client wants it all the same. By force it
+// goes, and the ledgers when the group is back.
 func TestDeleteTopicThatCannotBeOpened(t *testing.T) {
 	for _, wanted := range []bool{false, true} {
 		brokertest.OnStage(t, nil, func(g *brokertest.Stage) {
@@ -78,7 +78,8 @@ func TestDeleteTopicThatCannotBeOpened(t *testing.T) {
 				g.Send(brokertest.ProducerCommand(brokertest.Name(1), 2, *g.Id(), ""))
 				synctest.Wait()
 			}
-			brokertest.Steps(t, g.Broker.Services().Topics.DeleteTopic(context.Background(), brokertest.Parse(t, brokertest.Name(1)), true), nil)
+			brokertest.Steps(t,
+				g.Broker.Services().Topics.DeleteTopic(context.Background(), brokertest.Parse(t, brokertest.Name(1)), true), nil)
 			if wanted {
 				g.Expect(pulsarpb.BaseCommand_ERROR)
 			}
@@ -94,8 +95,8 @@ func TestDeleteTopicThatCannotBeOpened(t *testing.T) {
 	}
 }
 
-// TestDeleteTopicThatIsAskedForAllTheTime: a topic cannot be opened, and whenever that has failed a client asks anew, at once. Deleting it by
-// force takes its turn all the same.
+// TestDeleteTopicThatIsAskedForAllTheTime: a topic cannot be opened, and whenever that has failed a client asks anew, at once.
+// Deleting it by force takes its turn all the same.
 func TestDeleteTopicThatIsAskedForAllTheTime(t *testing.T) {
 	brokertest.OnStage(t, nil, func(g *brokertest.Stage) {
 		g.Publish(1, 0, "gone")
@@ -108,13 +109,15 @@ func TestDeleteTopicThatIsAskedForAllTheTime(t *testing.T) {
 		left := 5
 		var ask func(*serving.Loaded, error)
 		ask = func(*serving.Loaded, error) {
-			if left--; left > 0 {
+			left--
+			if left > 0 {
 				g.Broker.Topics.Get(brokertest.Parse(t, brokertest.Name(1)), true, ask)
 			}
 		}
 		ask(nil, nil)
 		began := time.Now()
-		brokertest.Steps(t, g.Broker.Services().Topics.DeleteTopic(context.Background(), brokertest.Parse(t, brokertest.Name(1)), true), nil)
+		brokertest.Steps(t,
+			g.Broker.Services().Topics.DeleteTopic(context.Background(), brokertest.Parse(t, brokertest.Name(1)), true), nil)
 		if took := time.Since(began); took > 40*time.Second {
 			t.Errorf("it took %v", took)
 		}
@@ -129,12 +132,15 @@ func TestOpenWhileOthersAreDeleted(t *testing.T) {
 	brokertest.Connect(t, s).Producer(brokertest.Name(1), 1, "")
 	n, asked := brokertest.Parse(t, brokertest.Name(1)), 0
 	there := func(context.Context, naming.TopicName) (bool, error) {
-		if asked++; asked < 100 {
+		asked++
+		if asked < 100 {
 			s.Topics.CountDeletion(brokertest.Name(1 + asked))
 		}
 		return true, nil
 	}
-	_, err := jobs.Await(t.Context(), "open", func(done func(*serving.Loaded, error)) { s.Topics.OpenIf(there, n, s.Owners.Owned(n), done) })
+	_, err := jobs.Await(t.Context(), "open", func(done func(*serving.Loaded, error)) {
+		s.Topics.OpenIf(there, n, s.Owners.Owned(n), done)
+	})
 	brokertest.Steps(t, err, nil)
 	if asked > 2 {
 		t.Errorf("looked %d times whether it exists", asked)
@@ -153,7 +159,8 @@ func TestDeleteTopicThatCloses(t *testing.T) {
 	})
 }
 
-// TestDeleteTopicThatWaitsForItsTurn: one topic may be opened at a time, and that one cannot be. Another, which waits for it, is deleted at once.
+// TestDeleteTopicThatWaitsForItsTurn: one topic may be opened at a time, and that one cannot be. Another, which waits for it, is
+// deleted at once.
 func TestDeleteTopicThatWaitsForItsTurn(t *testing.T) {
 	brokertest.OnStage(t, func(o *brokertest.Options) { o.Limits.TopicLoads = 1 }, func(g *brokertest.Stage) {
 		g.Publish(1, 0, "stays")
@@ -171,7 +178,8 @@ func TestDeleteTopicThatWaitsForItsTurn(t *testing.T) {
 			g.Broker.Topics.Get(brokertest.Parse(t, brokertest.Name(i)), true, func(*serving.Loaded, error) {})
 		}
 		began := time.Now()
-		brokertest.Steps(t, g.Broker.Services().Topics.DeleteTopic(context.Background(), brokertest.Parse(t, brokertest.Name(2)), true), nil)
+		brokertest.Steps(t,
+			g.Broker.Services().Topics.DeleteTopic(context.Background(), brokertest.Parse(t, brokertest.Name(2)), true), nil)
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("it took %v", took)
 		}
@@ -200,7 +208,8 @@ func TestDeleteTopicWithoutItsGroup(t *testing.T) {
 		})
 		synctest.Wait()
 		start := time.Now()
-		brokertest.Steps(t, g.Broker.Services().Topics.DeleteTopic(context.Background(), brokertest.Parse(t, brokertest.Name(1)), true), nil)
+		brokertest.Steps(t,
+			g.Broker.Services().Topics.DeleteTopic(context.Background(), brokertest.Parse(t, brokertest.Name(1)), true), nil)
 		if took := time.Since(start); took > 10*time.Second {
 			t.Errorf("it took %s", took)
 		}
@@ -246,7 +255,10 @@ func TestDeletePartitionsBehindOneThatFails(t *testing.T) {
 		})
 	}
 	brokertest.Steps(t, remove(metastore.ErrNoOwner), metastore.ErrNoOwner)
-	if left := brokertest.RecordsLeft(t, cluster.Client()); !slices.Equal(left, []string{topic.Key(n.WithPartition(0)), metadata.PartitionedKey(n.Tenant, n.Namespace, n.Domain, n.Local)}) {
+	left := brokertest.RecordsLeft(t, cluster.Client())
+	if !slices.Equal(left, []string{
+		topic.Key(n.WithPartition(0)), metadata.PartitionedKey(n.Tenant, n.Namespace, n.Domain, n.Local),
+	}) {
 		t.Errorf("left: %q", left)
 	}
 	brokertest.Steps(t, remove(nil), nil)
@@ -259,7 +271,9 @@ func TestDeletePartitionsOfWhichAllFail(t *testing.T) {
 	d, ctx := s.Services(), context.Background()
 	n := brokertest.Parse(t, brokertest.Name(1))
 	brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, n, 1000), nil)
-	err := d.Catalog.DeletePartitions(ctx, n, func(p naming.TopicName) error { return fmt.Errorf("%s: %w", p, metastore.ErrNoOwner) })
+	err := d.Catalog.DeletePartitions(ctx, n, func(p naming.TopicName) error {
+		return fmt.Errorf("%s: %w", p, metastore.ErrNoOwner)
+	})
 	brokertest.Steps(t, err, metastore.ErrNoOwner)
 	if lines := strings.Split(err.Error(), "\n"); len(lines) != 6 || lines[5] != "and 995 others" {
 		t.Errorf("%d lines, the last is %q", len(lines), lines[len(lines)-1])
@@ -321,7 +335,8 @@ func TestDeleteWhileTopicsAreMade(t *testing.T) {
 	p.Producer(brokertest.Name(1), 1, "")
 	id := p.Publish(1, 0, "here")
 	e, err := d.Messages.ReadEntry(ctx, n, int64(id.GetLedgerId()), int64(id.GetEntryId()))
-	if err != nil || string(e.Body) != "here" || e.Metadata.GetProducerName() != "p" || e.Metadata.GetPublishTime() != 1 || e.Metadata.NumMessagesInBatch != nil {
+	if err != nil || string(e.Body) != "here" || e.Metadata.GetProducerName() != "p" || e.Metadata.GetPublishTime() != 1 ||
+		e.Metadata.NumMessagesInBatch != nil {
 		t.Errorf("%+v, %v", e, err)
 	}
 	_, err = d.Messages.ReadEntry(ctx, n, int64(id.GetLedgerId()), 1)
@@ -362,7 +377,8 @@ func TestNamespaces(t *testing.T) {
 	if got, err := d.Tenants.ListNamespaces(ctx, "acme"); err != nil || !slices.Equal(got, []string{"acme/one", "acme/two"}) {
 		t.Errorf("%q, %v", got, err)
 	}
-	if got, err := d.Policies.NamespacePolicies(ctx, ns("acme/one")); err != nil || !strings.Contains(string(got), `"numBundles":3}`) {
+	if got, err := d.Policies.NamespacePolicies(ctx, ns("acme/one")); err != nil ||
+		!strings.Contains(string(got), `"numBundles":3}`) {
 		t.Errorf("%s, %v", got, err)
 	}
 	_, noTopics := d.TopicLists.NamespaceTopics(ctx, ns("acme/three"))
@@ -382,7 +398,8 @@ func TestNamespaces(t *testing.T) {
 	}
 }
 
-// TestOneBrokerClears: a group does not answer, and a deleted topic has left a ledger there. One of two brokers has it deleted, again and again.
+// TestOneBrokerClears: a group does not answer, and a deleted topic has left a ledger there. One of two brokers has it deleted,
+// again and again.
 func TestOneBrokerClears(t *testing.T) {
 	both := &brokertest.FixedMembers{}
 	both.Set(ownership.Member{ID: "a"}, ownership.Member{ID: "b"})
@@ -393,7 +410,8 @@ func TestOneBrokerClears(t *testing.T) {
 		g.Publish(1, 0, "gone")
 		group := g.Cluster.Ledgers()[0].Group
 		g.Cluster.Down(group)
-		brokertest.Steps(t, g.Broker.Services().Topics.DeleteTopic(context.Background(), brokertest.Parse(t, brokertest.Name(1)), true), nil)
+		brokertest.Steps(t,
+			g.Broker.Services().Topics.DeleteTopic(context.Background(), brokertest.Parse(t, brokertest.Name(1)), true), nil)
 		brokertest.Elapse(time.Second)
 		before := g.Cluster.Count(bookietest.Delete)
 		brokertest.Elapse(10 * time.Minute)

@@ -45,7 +45,10 @@ func (lt *Loaded) dispatchRate(r *policy.DispatchRate) ratelimit.Rate {
 		}
 		return min(n, math.MaxInt64/2) + published*seconds
 	}
-	return ratelimit.Rate{Messages: limit(r.Messages, published.Messages), Bytes: limit(r.Bytes, published.Bytes), Period: time.Duration(seconds) * time.Second}
+	return ratelimit.Rate{
+		Messages: limit(r.Messages, published.Messages), Bytes: limit(r.Bytes, published.Bytes),
+		Period: time.Duration(seconds) * time.Second,
+	}
 }
 
 // publishMeter measures what was published to a topic in the last second, only while a dispatch rate is relative to that.

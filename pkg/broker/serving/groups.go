@@ -85,5 +85,6 @@ func (ts *Registry) GroupStatsOfClosed(name naming.TopicName, summary *topic.Sum
 	if summary == nil {
 		summary = &topic.Summary{}
 	}
-	return kafkareaders.GroupStatsOf(ts.GroupsOfClosed(name, summary), summary.Kafka.Released, summary.EndOffset, summary.Kafka.Claim.Any)
+	return kafkareaders.GroupStatsOf(ts.GroupsOfClosed(name, summary), summary.Kafka.Released, summary.EndOffset,
+		summary.Kafka.Claim.Any)
 }

@@ -37,7 +37,8 @@ func (ts *Registry) noteCrowding() {
 // sweeper, so without one it closes none: policies would no longer reach them.
 func (ts *Registry) closeIdleTopics(ctx context.Context) {
 	for jobs.Receive(ctx, ts.crowded) && jobs.Receive(ctx, time.After(idleCheck)) {
-		if most := ts.dynamic.Load().MaxIdleTopics; most > 0 && ts.catalog.Rules().SweepInterval > 0 && ts.MayDelete() && !ts.life.Leaving.Load() {
+		most := ts.dynamic.Load().MaxIdleTopics
+		if most > 0 && ts.catalog.Rules().SweepInterval > 0 && ts.MayDelete() && !ts.life.Leaving.Load() {
 			began := time.Now()
 			idle := ts.idleTopics(ctx)
 			for _, t := range idle[:max(0, len(idle)-most)] {
@@ -91,8 +92,8 @@ func (lt *Loaded) idleSince() time.Time {
 	return lt.idle
 }
 
-// retire treats a topic that is still idle as one that the sweeper has opened: its policies act, and it closes unless somebody asks
-// for it meanwhile. Its summary then spares the sweeper a visit.
+// retire treats a topic that is still idle as one that the sweeper has opened: its policies act, and it closes unless somebody
+// asks for it meanwhile. Its summary then spares the sweeper a visit.
 func (ts *Registry) retire(lt *Loaded, finished func(error)) {
 	done := func(err error) {
 		lt.asked.Store(true) // if it stays open, the others come first

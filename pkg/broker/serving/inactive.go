@@ -32,7 +32,9 @@ func (ts *Registry) deleteLeftovers(ctx context.Context) {
 		if ts.owners.Brokers.Leader().ID != ts.owners.Self().ID {
 			continue
 		}
-		err := jobs.AwaitErr(ctx, "delete leftovers", func(done func(error)) { managedledger.DeleteLeftovers(ts.TopicEnv.Ledger, done) })
+		err := jobs.AwaitErr(ctx, "delete leftovers", func(done func(error)) {
+			managedledger.DeleteLeftovers(ts.TopicEnv.Ledger, done)
+		})
 		if err != nil && ctx.Err() == nil {
 			ts.log.Warn("ledgers of deleted topics cannot be deleted yet", "reason", err)
 		}
@@ -49,7 +51,8 @@ func (ts *Registry) nextCheck(ctx context.Context) bool {
 func (lt *Loaded) inactivity() catalog.TopicRules {
 	r, p, retention := *lt.topics.catalog.Rules(), lt.policies.Load(), lt.topics.opts.Ledger.RetentionTime
 	if i := p.InactiveTopics; i != nil {
-		r.DeleteInactive, r.CaughtUp, r.InactiveAfter = i.Delete, i.Mode == policy.CaughtUp, max(1, time.Duration(i.Seconds)*time.Second)
+		r.DeleteInactive, r.CaughtUp, r.InactiveAfter = i.Delete, i.Mode == policy.CaughtUp, max(1,
+			time.Duration(i.Seconds)*time.Second)
 	}
 	if p.Retention != nil {
 		retention = p.Retention.Time()
@@ -124,7 +127,8 @@ func (ts *Registry) reloadFailedDeletes() {
 	ts.mu.Unlock()
 	for _, name := range names {
 		ts.get(name, false, func(_ *Loaded, err error) {
-			if err != nil && !errors.Is(err, catalog.ErrNoSuchTopic) && !errors.Is(err, ownership.ErrNotOwner) && !errors.Is(err, lifecycle.ErrShuttingDown) {
+			if err != nil && !errors.Is(err, catalog.ErrNoSuchTopic) && !errors.Is(err, ownership.ErrNotOwner) &&
+				!errors.Is(err, lifecycle.ErrShuttingDown) {
 				ts.noteFailedDelete(name)
 			}
 		})

@@ -137,7 +137,9 @@ func TestNoAutoTopics(t *testing.T) {
 	if err := s.Services().Catalog.CreatePartitions(t.Context(), brokertest.Parse(t, brokertest.Name(1)), 2); err != nil {
 		t.Fatal(err)
 	}
-	for topic, want := range map[string]int{brokertest.Name(1): 2, brokertest.Name(1) + "-partition-1": 0, brokertest.Name(1) + "-partition-2": -1, brokertest.Name(2): -1} {
+	for topic, want := range map[string]int{
+		brokertest.Name(1): 2, brokertest.Name(1) + "-partition-1": 0, brokertest.Name(1) + "-partition-2": -1, brokertest.Name(2): -1,
+	} {
 		if got := p.Partitions(topic, true); got != want {
 			t.Errorf("%s: %d partitions instead of %d", topic, got, want)
 		}
@@ -165,8 +167,8 @@ func TestNoAutoSubscription(t *testing.T) {
 	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "reader", Id: 2, Transient: true})
 }
 
-// TestInactiveTopicWithoutItsGroup: a group has no quorum when a topic is deleted because nobody uses it, and nobody comes back to it. It goes
-// when the group is back.
+// TestInactiveTopicWithoutItsGroup: a group has no quorum when a topic is deleted because nobody uses it, and nobody comes back
+// to it. It goes when the group is back.
 func TestInactiveTopicWithoutItsGroup(t *testing.T) {
 	rules := func(o *brokertest.Options) {
 		o.Rules = catalog.TopicRules{DeleteInactive: true, InactiveCheck: time.Minute, InactiveAfter: 3 * time.Minute}

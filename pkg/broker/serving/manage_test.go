@@ -13,7 +13,9 @@ import (
 // What is in flight is stored and answered, what comes later is not. The next owner knows of the end, and tells a
 // consumer of it once, when it has acknowledged everything; unless its client would drop the connection.
 func TestTerminate(t *testing.T) {
-	for client, told := range map[string]bool{"Pulsar-Java-v4.2.4": true, "Pulsar-Go-version-v0.19.0": false, "Pulsar-CPP-v4.1.0": false} {
+	for client, told := range map[string]bool{
+		"Pulsar-Java-v4.2.4": true, "Pulsar-Go-version-v0.19.0": false, "Pulsar-CPP-v4.1.0": false,
+	} {
 		brokertest.OnStage(t, nil, func(g *brokertest.Stage) {
 			d, ctx, n := g.Broker.Services(), g.T.Context(), brokertest.Parse(t, brokertest.Name(1))
 			g.RejoinAs(client)
@@ -97,7 +99,8 @@ func TestProducerWaitsForAClosingTopic(t *testing.T) {
 			g.Cluster.Hold(1)
 			g.Write(brokertest.SendFrame(t, 1, 0, "keeps the topic closing"))
 			synctest.Wait()
-			if lt := g.Broker.Topics.Serving(brokertest.Name(1)); deleted {
+			lt := g.Broker.Topics.Serving(brokertest.Name(1))
+			if deleted {
 				g.Broker.Topics.ForceDelete(lt.Name, lt.Bundle, func(error) {})
 			} else {
 				g.Broker.Topics.Unload(lt, func(error) {})

@@ -19,7 +19,8 @@ import (
 	"geminga/pkg/sys/jobs"
 )
 
-// A topic that has messages from before it had offsets gets them when the first of Kafka's clients asks, and serves Pulsar's meanwhile:
+// A topic that has messages from before it had offsets gets them when the first of Kafka's clients asks, and serves Pulsar's
+// meanwhile:
 //
 //	pause trimming and compaction ─▶ count the log ─▶ copy the compacted ledger with offsets ─▶ store the count ─▶ open the topic again
 //
@@ -30,10 +31,12 @@ const numberingsAtOnce = 4
 // Why one of Kafka's clients has to wait.
 var (
 	errNumbering  = lifecycle.NewTransient("the topic's older messages are being given offsets")
-	errOldBrokers = lifecycle.NewTransient("the topic's older messages get offsets once all brokers are upgraded and have kafkaListeners")
+	errOldBrokers = lifecycle.NewTransient(
+		"the topic's older messages get offsets once all brokers are upgraded and have kafkaListeners")
 )
 
-// AllowNumberingIf names what tells that every live broker can open a topic after its numbering. Without a call, none is numbered.
+// AllowNumberingIf names what tells that every live broker can open a topic after its numbering. Without a call, none is
+// numbered.
 func (ts *Registry) AllowNumberingIf(allKnowIt func() bool) { ts.mayNumber.Store(&allKnowIt) }
 
 // openOffsets is Topic.OpenOffsets that starts the numbering if it is needed. On the topic's executor.

@@ -26,7 +26,8 @@ func (ts *Registry) OpenLog(ctx context.Context, id auth.Identity, need authz.Re
 	}
 	for began := time.Now(); ; {
 		lt, log, err := ts.openLog(ctx, *need.Topic)
-		if !errors.Is(err, errNumbering) || time.Since(began) > numberingPatience || !jobs.Receive(ctx, time.After(20*time.Millisecond)) {
+		if !errors.Is(err, errNumbering) || time.Since(began) > numberingPatience ||
+			!jobs.Receive(ctx, time.After(20*time.Millisecond)) {
 			return lt, log, err
 		}
 	}

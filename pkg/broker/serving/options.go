@@ -63,14 +63,18 @@ type DynamicOptions struct {
 }
 
 // New starts the executors of topics and subscriptions; StopExecutors ends them.
-func New(o Options, meta *metastore.Store, records *catalog.Catalog, owners *ownership.Owners, life *lifecycle.State) (*Registry, error) {
+func New(
+	o Options, meta *metastore.Store, records *catalog.Catalog, owners *ownership.Owners, life *lifecycle.State,
+) (*Registry, error) {
 	ledgers, err := managedledger.NewMetrics(o.MeterProvider)
 	topics, badTopics := topicstats.NewMetrics(o.MeterProvider)
 	cache, badCache := entrycache.New(o.Cache)
 	if err := cmp.Or(err, badTopics, badCache); err != nil {
 		return nil, err
 	}
-	ts := &Registry{opts: &o, log: o.Logger, life: life, meta: meta, catalog: records, owners: owners, crowded: make(chan struct{}, 1)}
+	ts := &Registry{
+		opts: &o, log: o.Logger, life: life, meta: meta, catalog: records, owners: owners, crowded: make(chan struct{}, 1),
+	}
 	ts.Openings.PacerLimits, ts.closings.PacerLimits, ts.cleanups.PacerLimits = openingPace(), closingPace(), closingPace()
 	ts.compactions.SetLimit(compactionsAtOnce)
 	ts.reopens.SetLimit(reopensAtOnce)
@@ -131,7 +135,9 @@ func (ts *Registry) OptionsAsPolicies() policy.Policies {
 	dispatch := func(r ratelimit.Rate) map[string]*policy.DispatchRate {
 		return map[string]*policy.DispatchRate{cluster: {Messages: r.Messages, Bytes: r.Bytes, Seconds: 1}}
 	}
-	inactive := &policy.InactiveTopics{Mode: policy.WithoutSubscriptions, Seconds: int32(rules.InactiveAfter.Seconds()), Delete: rules.DeleteInactive}
+	inactive := &policy.InactiveTopics{
+		Mode: policy.WithoutSubscriptions, Seconds: int32(rules.InactiveAfter.Seconds()), Delete: rules.DeleteInactive,
+	}
 	if rules.CaughtUp {
 		inactive.Mode = policy.CaughtUp
 	}
@@ -139,17 +145,24 @@ func (ts *Registry) OptionsAsPolicies() policy.Policies {
 		Retention:      new(RetentionOf(ts.opts.Ledger)),
 		InactiveTopics: inactive, CompactionThreshold: new(int64(0)), Replication: []string{cluster},
 
-		PublishRate:   map[string]*policy.PublishRate{cluster: {Messages: publish.Messages, Bytes: publish.Bytes}},
-		SubscribeRate: map[string]*policy.SubscribeRate{cluster: {Times: int32(subscribe.Times), Seconds: int32(subscribe.Period.Seconds())}},
-		DispatchRate:  dispatch(o.Subscriptions.DispatchRatePerTopic), SubscriptionDispatchRate: dispatch(o.Subscriptions.DispatchRatePerSubscription),
-		ReplicatorDispatchRate: dispatch(o.Subscriptions.DispatchRatePerReplicator),
+		PublishRate: map[string]*policy.PublishRate{cluster: {Messages: publish.Messages, Bytes: publish.Bytes}},
+		SubscribeRate: map[string]*policy.SubscribeRate{
+			cluster: {Times: int32(subscribe.Times), Seconds: int32(subscribe.Period.Seconds())},
+		},
+		DispatchRate:             dispatch(o.Subscriptions.DispatchRatePerTopic),
+		SubscriptionDispatchRate: dispatch(o.Subscriptions.DispatchRatePerSubscription),
+		ReplicatorDispatchRate:   dispatch(o.Subscriptions.DispatchRatePerReplicator),
 
 		MaxProducers: limit(o.MaxProducersPerTopic), MaxConsumers: limit(o.Subscriptions.MaxConsumersPerTopic),
-		MaxConsumersPerSubscription: limit(o.Subscriptions.MaxConsumersPerSubscription), MaxSubscriptions: limit(o.MaxSubscriptionsPerTopic),
-		MaxUnackedPerConsumer: limit(o.Subscriptions.MaxUnackedMessagesPerConsumer), MaxUnackedPerSubscription: limit(o.Subscriptions.MaxUnackedMessagesPerSubscription),
+		MaxConsumersPerSubscription: limit(o.Subscriptions.MaxConsumersPerSubscription),
+		MaxSubscriptions:            limit(o.MaxSubscriptionsPerTopic),
+		MaxUnackedPerConsumer:       limit(o.Subscriptions.MaxUnackedMessagesPerConsumer),
+		MaxUnackedPerSubscription:   limit(o.Subscriptions.MaxUnackedMessagesPerSubscription),
 
 		DeduplicationInterval: new(int32(o.Dedup.SnapshotInterval.Seconds())),
-		DelayedDelivery:       &policy.DelayedDelivery{Active: !o.Subscriptions.DelayedDeliveryDisabled, TickMillis: o.Subscriptions.DelayedDeliveryTickTime.Milliseconds()},
+		DelayedDelivery: &policy.DelayedDelivery{
+			Active: !o.Subscriptions.DelayedDeliveryDisabled, TickMillis: o.Subscriptions.DelayedDeliveryTickTime.Milliseconds(),
+		},
 	}
 }
 

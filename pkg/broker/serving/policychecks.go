@@ -26,7 +26,8 @@ func (lt *Loaded) mayProduce(encrypted bool) error {
 
 func (lt *Loaded) maySubscribe(kind subscription.Type) error {
 	if types := lt.policies.Load().SubscriptionTypes; len(types) > 0 && !slices.Contains(types, kind.String()) {
-		return fmt.Errorf("%s subscription on %s, whose subscriptionTypesEnabled are %s: %w", kind, lt.FullName, types, refusal.ErrNotAllowed)
+		return fmt.Errorf("%s subscription on %s, whose subscriptionTypesEnabled are %s: %w", kind, lt.FullName, types,
+			refusal.ErrNotAllowed)
 	}
 	return nil
 }
@@ -46,7 +47,8 @@ func refusalOf(p *policy.Policies, m *entryformat.Metadata, size int) refusal.Re
 		return refusal.NotEncrypted
 	case most != nil && *most > 0 && size > int(*most) && m.Chunks == 0:
 		return refusal.TooLarge
-	case m.DeliverAt > 0 && delay != nil && delay.Active && delay.MaxMillis > 0 && m.DeliverAt-int64(m.PublishTime) > delay.MaxMillis:
+	case m.DeliverAt > 0 && delay != nil && delay.Active && delay.MaxMillis > 0 &&
+		m.DeliverAt-int64(m.PublishTime) > delay.MaxMillis:
 		return refusal.TooLate
 	}
 	return 0

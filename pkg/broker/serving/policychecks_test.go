@@ -19,7 +19,8 @@ import (
 func setPolicies(g *brokertest.Stage, p policy.Policies) {
 	g.T.Helper()
 	_ = g.Conn.SetDeadline(time.Time{})
-	brokertest.Steps(g.T, g.Broker.Services().Policies.EditNamespacePolicies(g.T.Context(), brokertest.Parse(g.T, "t").NamespaceName(), func(q *policy.Policies) { *q = p }), nil)
+	brokertest.Steps(g.T, g.Broker.Services().Policies.EditNamespacePolicies(g.T.Context(),
+		brokertest.Parse(g.T, "t").NamespaceName(), func(q *policy.Policies) { *q = p }), nil)
 }
 
 // A refused message is answered between the receipts of its neighbours, and no consumer gets it.
@@ -31,7 +32,9 @@ func TestRefusedMessagesKeepTheirPlace(t *testing.T) {
 		"encrypted":                {EncryptionRequired: true},
 	} {
 		for _, topic := range []string{"t", "non-persistent://public/default/t"} {
-			brokertest.OnStage(t, func(o *brokertest.Options) { o.Topic.Dedup.Enabled, o.Topic.AppendIndex = true, true }, func(g *brokertest.Stage) {
+			brokertest.OnStage(t, func(o *brokertest.Options) {
+				o.Topic.Dedup.Enabled, o.Topic.AppendIndex = true, true
+			}, func(g *brokertest.Stage) {
 				g.Producer(topic, 2, "")
 				g.Subscribe(brokertest.Subscribing{Topic: topic, Name: "s", Id: 7})
 				reader := g.Join()
@@ -41,9 +44,11 @@ func TestRefusedMessagesKeepTheirPlace(t *testing.T) {
 				synctest.Wait()
 				good := &pulsarpb.MessageMetadata{EncryptionKeys: keys, DeliverAtTime: new(int64(1001))}
 				bad := &pulsarpb.MessageMetadata{DeliverAtTime: new(int64(1002))}
-				g.Write(slices.Concat(brokertest.FrameWith(t, 2, 0, good, "a"), brokertest.FrameWith(t, 2, 1, bad, strings.Repeat("x", 100)), brokertest.FrameWith(t, 2, 2, good, "b")))
+				g.Write(slices.Concat(brokertest.FrameWith(t, 2, 0, good, "a"), brokertest.FrameWith(t, 2, 1, bad, strings.Repeat("x", 100)),
+					brokertest.FrameWith(t, 2, 2, good, "b")))
 				g.Expect(pulsarpb.BaseCommand_SEND_RECEIPT)
-				if e := g.Expect(pulsarpb.BaseCommand_SEND_ERROR).SendError; e.GetSequenceId() != 1 || !strings.Contains(e.GetMessage(), says) {
+				e := g.Expect(pulsarpb.BaseCommand_SEND_ERROR).SendError
+				if e.GetSequenceId() != 1 || !strings.Contains(e.GetMessage(), says) {
 					t.Errorf("%s on %s: %v", says, topic, e)
 				}
 				g.Expect(pulsarpb.BaseCommand_SEND_RECEIPT)
@@ -92,7 +97,8 @@ func TestDispatchRatePolicies(t *testing.T) {
 						}
 					}()
 				}
-				if g.Publish(1, n, "x"); n >= 500 {
+				g.Publish(1, n, "x")
+				if n >= 500 {
 					brokertest.Elapse(200 * time.Millisecond)
 				}
 			}
@@ -137,7 +143,8 @@ func TestMaxTopicsHoldsForCreationsAtOnce(t *testing.T) {
 	brokertest.OnStage(t, nil, func(g *brokertest.Stage) {
 		d, ctx, whole := g.Broker.Services(), g.T.Context(), brokertest.Parse(t, "whole")
 		setPolicies(g, policy.Policies{MaxTopics: new(int32(150))})
-		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, whole, 150), catalog.ErrTooManyTopics, d.Catalog.CreatePartitions(ctx, whole, 9), nil)
+		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, whole, 150), catalog.ErrTooManyTopics,
+			d.Catalog.CreatePartitions(ctx, whole, 9), nil)
 		var created atomic.Int32
 		for i := range 200 {
 			go func() {
@@ -146,7 +153,8 @@ func TestMaxTopicsHoldsForCreationsAtOnce(t *testing.T) {
 				}
 			}()
 		}
-		if brokertest.Elapse(time.Second); created.Load() != 140 {
+		brokertest.Elapse(time.Second)
+		if created.Load() != 140 {
 			t.Errorf("%d topics were created beside the first 10", created.Load())
 		}
 		brokertest.Steps(t, d.Catalog.UpdatePartitions(ctx, whole, 10), catalog.ErrTooManyTopics)

@@ -61,7 +61,8 @@ func (ts *Registry) OpenProducer(r *ProducerRequest, done func(error)) *Producer
 	case len(r.Name) > MaxClientName:
 		done(fmt.Errorf("producer of %d bytes: %w", len(r.Name), ErrBadName))
 	default:
-		ts.getFor(r.Identity, authz.OnTopic(authz.Produce, r.Topic, r.InitialSubscription), !r.Kafka && r.Metadata[KeyExisting] == "", p.opened)
+		ts.getFor(r.Identity, authz.OnTopic(authz.Produce, r.Topic, r.InitialSubscription),
+			!r.Kafka && r.Metadata[KeyExisting] == "", p.opened)
 	}
 	return p
 }
@@ -139,7 +140,8 @@ func (p *Producer) register(probed bool) {
 	lt.Topic.AddProducer(r.ProducerRequest, func(t *topic.Producer, last int64, err error) {
 		switch {
 		case (errors.Is(err, refusal.ErrProducerBusy) || errors.Is(err, refusal.ErrProducerFenced)) && !probed:
-			lt.retryIfGone(lt.clients.producerConns(r.Name, lt.Topic.ExclusiveProducer()), r.Client, func() { p.register(true) }, func() { p.done(err) })
+			lt.retryIfGone(lt.clients.producerConns(r.Name, lt.Topic.ExclusiveProducer()), r.Client, func() { p.register(true) },
+				func() { p.done(err) })
 		case err != nil:
 			p.done(err)
 		default:

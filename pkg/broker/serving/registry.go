@@ -46,7 +46,8 @@ type Registry struct {
 	catalog *catalog.Catalog
 	owners  *ownership.Owners
 
-	// Groups has the offsets of Kafka's groups. A broker follows them even without a Kafka listener, since its topics must keep their backlogs.
+	// Groups has the offsets of Kafka's groups. A broker follows them even without a Kafka listener, since its topics must keep
+	// their backlogs.
 	Groups groupoffsets.Board
 	// mayNumber is set by the Kafka front end; see AllowNumberingIf.
 	mayNumber atomic.Pointer[func() bool]
@@ -233,7 +234,8 @@ func (ts *Registry) addLocked(name naming.TopicName, b *ownership.Bundle) *Loade
 func (ts *Registry) forgetLocked(lt *Loaded) {
 	delete(ts.mu.byName, lt.FullName)
 	for _, key := range lt.policyKeys {
-		if delete(ts.mu.byPolicies[key], lt); len(ts.mu.byPolicies[key]) == 0 {
+		delete(ts.mu.byPolicies[key], lt)
+		if len(ts.mu.byPolicies[key]) == 0 {
 			delete(ts.mu.byPolicies, key)
 		}
 	}
@@ -279,7 +281,8 @@ func (ts *Registry) load(lt *Loaded, finished func(error)) {
 		}
 		lt.policies.Store(&policies)
 		lt.deduplicates = *policies.Deduplication
-		if lt.orphaned, err = ts.catalog.CreateIfMissing(ctx, lt.Name); err != nil || !lt.Name.IsPersistent() {
+		lt.orphaned, err = ts.catalog.CreateIfMissing(ctx, lt.Name)
+		if err != nil || !lt.Name.IsPersistent() {
 			return err
 		}
 		env.Groups, err = ts.groupsOf(ctx, lt.Name)

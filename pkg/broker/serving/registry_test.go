@@ -45,7 +45,9 @@ func TestManyTopicsOpenAndCloseInTurn(t *testing.T) {
 			}
 		}
 		lt := s.Topics.Serving(brokertest.Name(7))
-		if one, all := len(s.Topics.WithPolicyKey(catalog.PolicyKeys(lt.Name)[0])), len(s.Topics.WithPolicyKey(catalog.PolicyKeys(lt.Name)[1])); one != 1 || all != topics {
+		one, all := len(s.Topics.WithPolicyKey(catalog.PolicyKeys(lt.Name)[0])),
+			len(s.Topics.WithPolicyKey(catalog.PolicyKeys(lt.Name)[1]))
+		if one != 1 || all != topics {
 			t.Errorf("a topic's policies concern %d topics, its namespace's %d", one, all)
 		}
 		others := make(chan int, 1)
@@ -56,7 +58,8 @@ func TestManyTopicsOpenAndCloseInTurn(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Millisecond) // the second bundle waits for the whole first one
-		if left := s.Topics.CloseAll(t.Context(), lt.Bundle) + <-others; left > 0 || len(s.Topics.WithPolicyKey(catalog.PolicyKeys(lt.Name)[1])) > 0 {
+		left := s.Topics.CloseAll(t.Context(), lt.Bundle) + <-others
+		if left > 0 || len(s.Topics.WithPolicyKey(catalog.PolicyKeys(lt.Name)[1])) > 0 {
 			t.Errorf("%d topics are not handed over, or are still listed", left)
 		}
 	})

@@ -79,7 +79,8 @@ func (lt *Loaded) dropUnwantedBacklogs(done func()) {
 	})
 }
 
-// KeyExisting in the metadata of a producer says that its topic must not be created for it. A replicator without messages sets it.
+// KeyExisting in the metadata of a producer says that its topic must not be created for it. A replicator without messages sets
+// it.
 const KeyExisting = "geminga.replicator.existing"
 
 // admitReplicator goes on with a producer that has the name of a replicator. A Pulsar's without the permission stays an ordinary
@@ -116,7 +117,8 @@ func (p *Producer) expected(err error) {
 		p.checkPolicies()
 	default:
 		p.Loaded.openOffsets(func(_ *offsetlog.Log, err error) {
-			if p.sendsKafka = err == nil; err != nil {
+			p.sendsKafka = err == nil
+			if err != nil {
 				p.done(err)
 				return
 			}
@@ -145,12 +147,16 @@ func (p *Producer) CheckKafkaBatch(meta *entryformat.Metadata, body []byte) erro
 
 // IsReplicated reports whether a subscription's position goes to other clusters.
 func (s *Subscriptions) IsReplicated(ctx context.Context, name naming.TopicName, subscription string) (bool, error) {
-	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(bool, error)) { done(lt.Topic.Replication().IsReplicated(subscription)) })
+	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(bool, error)) {
+		done(lt.Topic.Replication().IsReplicated(subscription))
+	})
 }
 
 // SetReplicated says whether it does.
 func (s *Subscriptions) SetReplicated(ctx context.Context, name naming.TopicName, subscription string, on bool) error {
-	return s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.Replication().SetReplicated(subscription, on, done) })
+	return s.caller.call(ctx, name, func(lt *Loaded, done func(error)) {
+		lt.Topic.Replication().SetReplicated(subscription, on, done)
+	})
 }
 
 // Carry acknowledges what has come from a cluster, up to a position there.

@@ -37,7 +37,9 @@ func schemaUseOf(declared *schema.Schema, consumer bool) schemaUse {
 
 // checkSchema runs the check of a client's schema through runBlocking. If the metadata does not answer, a schema that this topic
 // has accepted before is accepted again: topics work without the metadata, and so must clients that reconnect or seek.
-func (lt *Loaded) checkSchema(use schemaUse, check func(context.Context) (int64, error), failed func(error), next func(version int64)) {
+func (lt *Loaded) checkSchema(
+	use schemaUse, check func(context.Context) (int64, error), failed func(error), next func(version int64),
+) {
 	const mostAdmitted = 1000
 	version, known := lt.acceptedSchemas[use]
 	lt.runBlocking(func(ctx context.Context) error {

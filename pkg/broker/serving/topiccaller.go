@@ -17,7 +17,9 @@ type topicCaller struct {
 }
 
 // onTopic calls do on the executor of an existing topic, and waits for its result. The topic must belong on this broker.
-func onTopic[T any](ctx context.Context, tc *topicCaller, name naming.TopicName, do func(*Loaded, func(T, error))) (zero T, _ error) {
+func onTopic[T any](
+	ctx context.Context, tc *topicCaller, name naming.TopicName, do func(*Loaded, func(T, error)),
+) (zero T, _ error) {
 	b, err := tc.lookups.Acquire(ctx, name)
 	if err != nil {
 		return zero, err

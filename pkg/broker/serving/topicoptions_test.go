@@ -41,7 +41,9 @@ func TestTopicSettingsArrive(t *testing.T) {
 		p.Handshake()
 		open := func(i int) {
 			p.Producer(brokertest.Name(i), uint64(i), "")
-			p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(i), Name: "s", Kind: pulsarpb.CommandSubscribe_Shared, Id: uint64(i)})
+			p.Subscribe(brokertest.Subscribing{
+				Topic: brokertest.Name(i), Name: "s", Kind: pulsarpb.CommandSubscribe_Shared, Id: uint64(i),
+			})
 			p.Flow(uint64(i), 100)
 		}
 		// takes publishes eight messages and reads those that are delivered.
@@ -135,7 +137,8 @@ func TestTopicSettingsRaceWithOpening(t *testing.T) {
 	}
 	wg.Wait()
 	for i := range topics {
-		if e := p.Fails(brokertest.ProducerCommand(brokertest.Name(i), uint64(100+i), *p.Id(), "")); e.GetError() != pulsarpb.ServerError_ProducerBusy {
+		e := p.Fails(brokertest.ProducerCommand(brokertest.Name(i), uint64(100+i), *p.Id(), ""))
+		if e.GetError() != pulsarpb.ServerError_ProducerBusy {
 			t.Errorf("topic %d: %v", i, e)
 		}
 	}

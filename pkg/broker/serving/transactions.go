@@ -10,8 +10,8 @@ import (
 	"geminga/pkg/messaging/txn"
 )
 
-// EndTransaction stores a transaction's outcome for its messages in a topic or, if a subscription is named, for its acknowledgements
-// there. It opens the topic if need be, and blocks. A topic or subscription that does not exist is no error.
+// EndTransaction stores a transaction's outcome for its messages in a topic or, if a subscription is named, for its
+// acknowledgements there. It opens the topic if need be, and blocks. A topic or subscription that does not exist is no error.
 func (ts *Registry) EndTransaction(ctx context.Context, name naming.TopicName, subscription string, e txn.End) error {
 	if !name.IsPersistent() {
 		return nil
@@ -46,5 +46,7 @@ func (lt *Loaded) endTransaction(subscription string, e txn.End, done func(error
 
 // TransactionStats describes the transactions of a persistent topic and its subscriptions. It blocks.
 func (ts *Registry) TransactionStats(ctx context.Context, name naming.TopicName) (*topic.TransactionStats, error) {
-	return onTopic(ctx, ts.Admin.caller, name, func(lt *Loaded, done func(*topic.TransactionStats, error)) { lt.Topic.TransactionStats(done) })
+	return onTopic(ctx, ts.Admin.caller, name, func(lt *Loaded, done func(*topic.TransactionStats, error)) {
+		lt.Topic.TransactionStats(done)
+	})
 }

@@ -20,7 +20,8 @@ func (c *compactedTopic) publishIn(id uint64, key, value string) keyValue {
 }
 
 func (c *compactedTopic) end(id uint64, commit bool) {
-	brokertest.Steps(c.T, c.Broker.Topics.EndTransaction(c.T.Context(), c.name, "", txn.End{ID: txn.ID{Least: id}, Commit: commit}), nil)
+	brokertest.Steps(c.T,
+		c.Broker.Topics.EndTransaction(c.T.Context(), c.name, "", txn.End{ID: txn.ID{Least: id}, Commit: commit}), nil)
 }
 
 func TestCompactionKeepsOnlyWhatIsCommitted(t *testing.T) {
@@ -41,7 +42,8 @@ func TestCompactionKeepsOnlyWhatIsCommitted(t *testing.T) {
 			open := c.publishIn(id+2, key, "open")
 			c.compact()
 			c.read()
-			if c.end(id+2, id%2 == 0); id%2 == 0 {
+			c.end(id+2, id%2 == 0)
+			if id%2 == 0 {
 				c.want = append(c.want, open)
 			}
 			c.read()
@@ -75,9 +77,12 @@ func TestEndReachesAClosedTopicAndCreatesNoDeletedOne(t *testing.T) {
 		}
 
 		brokertest.Steps(t, topics.DeleteTopic(ctx, name, true), nil)
-		for _, gone := range []string{name.String(), "persistent://public/gone/t", "persistent://gone/gone/t", "non-persistent://public/default/t"} {
+		for _, gone := range []string{
+			name.String(), "persistent://public/gone/t", "persistent://gone/gone/t", "non-persistent://public/default/t",
+		} {
 			for _, subscription := range []string{"", "s"} {
-				if err := g.Broker.Topics.EndTransaction(ctx, brokertest.Parse(t, gone), subscription, e); err != nil || g.Broker.Topics.Serving(gone) != nil {
+				if err := g.Broker.Topics.EndTransaction(ctx, brokertest.Parse(t, gone), subscription, e); err != nil ||
+					g.Broker.Topics.Serving(gone) != nil {
 					t.Errorf("%s: %v, or it is open", gone, err)
 				}
 			}

@@ -33,7 +33,8 @@ func (ts *Registry) SweepRules(name naming.TopicName) SweepRules {
 		r.Threshold = max(r.Threshold, times.Segment.Bytes)
 	}
 	r.Retention.Time, r.Retention.Bytes = lt.retention()
-	if r.Retention.Compaction = r.Threshold > 0; ts.opts.Compaction.Check <= 0 {
+	r.Retention.Compaction = r.Threshold > 0
+	if ts.opts.Compaction.Check <= 0 {
 		r.Threshold = 0
 	}
 	return r

@@ -38,7 +38,8 @@ func (b Bundles) Locate(ctx context.Context, topic string, take bool) (ownership
 	if !at.Provisional && !errors.Is(err, catalog.ErrNoNamespace) {
 		return at, err
 	}
-	if err := b.Namespaces.CreateNamespace(ctx, name.NamespaceName(), nil); err != nil && !errors.Is(err, catalog.ErrNamespaceExists) {
+	if err := b.Namespaces.CreateNamespace(ctx, name.NamespaceName(), nil); err != nil &&
+		!errors.Is(err, catalog.ErrNamespaceExists) {
 		return at, fmt.Errorf("coordinators need the namespace %s: %w", name.NamespaceName(), err)
 	}
 	return b.Owners.Lookups.Locate(ctx, name, take)
@@ -52,6 +53,7 @@ func (b Bundles) Acquire(ctx context.Context, topic string) (Lease, error) {
 		return Lease{}, cmp.Or(err, ErrNotCoordinator)
 	}
 	return Lease{
-		Epoch: own.Epoch, Owner: metadata.Condition{Key: own.Key, Version: own.Version}, Ended: own.Ended(), Lost: func() { b.Owners.Lost(own) },
+		Epoch: own.Epoch, Owner: metadata.Condition{Key: own.Key, Version: own.Version}, Ended: own.Ended(),
+		Lost: func() { b.Owners.Lost(own) },
 	}, nil
 }

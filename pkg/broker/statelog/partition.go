@@ -98,7 +98,8 @@ func (p *Partition[M]) run() {
 		p.Logger.Warn("cannot load a coordinator", "error", err)
 		p.lost(err)
 	}
-	if p.closeLog(); err != nil && !p.leaseEnded() {
+	p.closeLog()
+	if err != nil && !p.leaseEnded() {
 		<-time.After(reloadPause)
 	}
 }
@@ -107,7 +108,9 @@ func (p *Partition[M]) open(done func(error)) {
 	s := p.set
 	p.Machine = s.hooks.New(p.Index)
 	p.log = &recordLog{exec: p.exec, lost: p.lost, snapshot: func() []byte { return p.Machine.Snapshot() }}
-	env := managedledger.Env{Bookies: s.env.Bookies, Store: s.env.Store, Executor: p.exec, Epoch: p.Lease.Epoch, Logger: s.env.Logger}
+	env := managedledger.Env{
+		Bookies: s.env.Bookies, Store: s.env.Store, Executor: p.exec, Epoch: p.Lease.Epoch, Logger: s.env.Logger,
+	}
 	p.log.open(env, s.layout.key(p.Index), p.replay, func(err error) {
 		if err == nil {
 			p.step(p.Machine.Resume)

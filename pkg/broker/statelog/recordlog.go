@@ -52,7 +52,9 @@ type waiter struct {
 }
 
 // open fences the previous owner, and passes the stored batches to replay.
-func (l *recordLog) open(env managedledger.Env, key string, replay func(records []byte, isSnapshot bool) error, done func(error)) {
+func (l *recordLog) open(
+	env managedledger.Env, key string, replay func(records []byte, isSnapshot bool) error, done func(error),
+) {
 	env.Listener = l
 	keepAll := managedledger.Options{RetentionTime: -1, RetentionBytes: -1}
 	managedledger.Open(env, key, keepAll, func(m *managedledger.ManagedLedger, err error) {
@@ -87,7 +89,8 @@ func (l *recordLog) replay(apply func(records []byte, isSnapshot bool) error, do
 		// The ledger of a snapshot may begin with batches that came before it, and that refer to what is trimmed. So a batch that
 		// does not apply is an error only if no snapshot follows.
 		if flags&lastPart != 0 && begun && (bad == nil || flags&snapshotPart != 0) {
-			if bad = apply(batch, flags&snapshotPart != 0); flags&snapshotPart != 0 {
+			bad = apply(batch, flags&snapshotPart != 0)
+			if flags&snapshotPart != 0 {
 				l.snapshotBytes, l.sinceSnapshot = len(batch), 0
 			}
 		}
@@ -165,7 +168,8 @@ func (l *recordLog) Lost(err error) { l.lost(err) }
 
 // close ignores errors: the next owner fences a log that has not been closed.
 func (l *recordLog) close(done func()) {
-	if l.closed = true; l.ledger == nil {
+	l.closed = true
+	if l.ledger == nil {
 		done()
 		return
 	}

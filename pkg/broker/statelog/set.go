@@ -107,14 +107,17 @@ func (s *Set[M]) Close() {
 	exec := s.mu.exec
 	s.mu.exec = nil
 	s.mu.Unlock()
-	if s.running.Wait(); exec != nil {
+	s.running.Wait()
+	if exec != nil {
 		exec.Close()
 	}
 }
 
 // Stored returns the partitions that have a log, whoever owns them.
 func (s *Set[M]) Stored(ctx context.Context) (indexes []int, _ error) {
-	items, err := jobs.Await(ctx, "list of logs", func(done func([]metadata.Item, error)) { s.env.Store.List(s.layout.Prefix, done) })
+	items, err := jobs.Await(ctx, "list of logs", func(done func([]metadata.Item, error)) {
+		s.env.Store.List(s.layout.Prefix, done)
+	})
 	for index := range s.layout.Partitions {
 		if slices.ContainsFunc(items, func(item metadata.Item) bool { return item.Key == s.layout.key(index) }) {
 			indexes = append(indexes, index)

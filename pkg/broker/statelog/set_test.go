@@ -45,7 +45,10 @@ func withBrokers(t *testing.T, run func(t *testing.T, next func() *Set[*text])) 
 		run(t, func() *Set[*text] {
 			epoch++
 			client, lease := bookies.Client(), Lease{Epoch: epoch, Lost: func() {}}
-			env := Env{Bookies: client, Store: client, Logger: slog.New(slog.DiscardHandler), Acquire: func(context.Context, string) (Lease, error) { return lease, nil }}
+			env := Env{
+				Bookies: client, Store: client, Logger: slog.New(slog.DiscardHandler),
+				Acquire: func(context.Context, string) (Lease, error) { return lease, nil },
+			}
 			s := NewSet(env, Layout{Prefix: "/logs/", Partitions: 1}, Hooks[*text]{New: func(int) *text { return &text{} }})
 			t.Cleanup(s.Close)
 			return s

@@ -21,7 +21,8 @@ const (
 	topicsPerTask = 32
 )
 
-// Stats collects the figures of the broker and of all its topics, for metrics and for broker-stats. One collection runs at a time.
+// Stats collects the figures of the broker and of all its topics, for metrics and for broker-stats. One collection runs at a
+// time.
 type Stats struct {
 	Sources
 	opts    *Options
@@ -90,8 +91,10 @@ func (r producerRow) metered() *meteredTopic     { return r.loaded }
 // Metrics is the broker's series.Source.
 func (st *Stats) Metrics() (families []series.Family) {
 	st.withSnapshot(func(r *snapshot) {
-		if tb := st.builder; st.tables == nil {
-			st.tables = slices.Concat(tb.brokerTables(), tb.topicTables(), tb.ledgerTables(), tb.schemaTables(), tb.authenticationTables(), tb.classicTables())
+		tb := st.builder
+		if st.tables == nil {
+			st.tables = slices.Concat(tb.brokerTables(), tb.topicTables(), tb.ledgerTables(), tb.schemaTables(),
+				tb.authenticationTables(), tb.classicTables())
 		}
 		for _, t := range st.tables {
 			families = append(families, t(r)...)
@@ -130,10 +133,13 @@ func (st *Stats) refreshStats(loaded []*serving.Loaded) {
 		last := st.last[lt]
 		if last == nil {
 			st.serials++
-			last = &lastStats{meteredTopic: meteredTopic{name: lt.Name, fullName: lt.FullName, bundle: lt.Bundle, open: lt, serial: st.serials}}
+			last = &lastStats{
+				meteredTopic: meteredTopic{name: lt.Name, fullName: lt.FullName, bundle: lt.Bundle, open: lt, serial: st.serials},
+			}
 			last.stats.Store(&topicstats.Topic{})
 		}
-		if all[lt] = last; last.asked.CompareAndSwap(false, true) {
+		all[lt] = last
+		if last.asked.CompareAndSwap(false, true) {
 			ask = append(ask, lt)
 		}
 	}
@@ -160,7 +166,8 @@ func askTopics(loaded []*serving.Loaded, o topicstats.Options, answer func(i int
 		n := min(len(indexes), topicsPerTask)
 		for _, i := range indexes[:n] {
 			loaded[i].Stats(o, func(st *topicstats.Topic) {
-				if answer(i, st); answered.Add(1) == int64(len(loaded)) {
+				answer(i, st)
+				if answered.Add(1) == int64(len(loaded)) {
 					close(all)
 				}
 			})
@@ -191,7 +198,9 @@ func (r *snapshot) allTopicRows() []topicRow { return slices.Concat(r.topicStats
 func (r *snapshot) storageRows() []topicRow  { return append(r.ledgerRows(), r.closed...) }
 
 func (r *snapshot) cursorRows() []subscriptionRow {
-	return slices.DeleteFunc(slices.Clone(r.subs), func(s subscriptionRow) bool { return !s.IsDurable || s.IsGroup || s.loaded.open == nil })
+	return slices.DeleteFunc(slices.Clone(r.subs), func(s subscriptionRow) bool {
+		return !s.IsDurable || s.IsGroup || s.loaded.open == nil
+	})
 }
 
 func (r *snapshot) blockedRows() (rows []blockedRow) {

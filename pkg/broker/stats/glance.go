@@ -11,10 +11,12 @@ import (
 	"geminga/pkg/messaging/topicstats"
 )
 
-// OpenTopics calls visit with the brief stats of each topic that is open here and that keep accepts, in no order. The stats are nil if the
-// topic does not answer in time.
+// OpenTopics calls visit with the brief stats of each topic that is open here and that keep accepts, in no order. The stats are
+// nil if the topic does not answer in time.
 func (st *Stats) OpenTopics(keep func(naming.TopicName) bool, visit func(*serving.Loaded, *topicstats.Topic)) {
-	loaded := slices.DeleteFunc(st.Topics.All(nil), func(lt *serving.Loaded) bool { return !keep(lt.Name) || st.Topics.Serving(lt.FullName) != lt })
+	loaded := slices.DeleteFunc(st.Topics.All(nil), func(lt *serving.Loaded) bool {
+		return !keep(lt.Name) || st.Topics.Serving(lt.FullName) != lt
+	})
 	answers := make([]atomic.Pointer[topicstats.Topic], len(loaded))
 	o := topicstats.Options{Brief: true, NoPublishers: true, NoConsumers: true}
 	select {
@@ -34,7 +36,8 @@ type Counters struct {
 	Cores, Bundles                             int
 	Connections, MemoryBytes                   int64
 
-	// Of publishes, in milliseconds: the sum and the number ever, and quantiles of the last minute or two, which are NaN without any.
+	// Of publishes, in milliseconds: the sum and the number ever, and quantiles of the last minute or two, which are NaN without
+	// any.
 	LatencySum, LatencyCount, LatencyP50, LatencyP99 float64
 }
 

@@ -101,8 +101,11 @@ func (st *Stats) LoadReport() *LoadReport {
 		WebServiceURL: self.WebURL, WebServiceURLTLS: self.WebURLTLS, ServiceURL: self.ServiceURL, ServiceURLTLS: self.TLSURL,
 		StartTimestamp: st.opened.UnixMilli(), LastUpdate: time.Now().UnixMilli(),
 		CPU: ResourceUsage{cpu, 100 * float64(st.opts.Cores)}, Memory: heapUsage(),
-		DirectMemory: ResourceUsage{float64(st.Ingress.Group.RootBytes()) / mebibyte, float64(st.opts.Admission.MaxDirectMemory) / mebibyte},
-		BandwidthIn:  ResourceUsage{all.MsgThroughputIn * 8 / 1000, -1}, BandwidthOut: ResourceUsage{all.MsgThroughputOut * 8 / 1000, -1},
+		DirectMemory: ResourceUsage{
+			float64(st.Ingress.Group.RootBytes()) / mebibyte, float64(st.opts.Admission.MaxDirectMemory) / mebibyte,
+		},
+		BandwidthIn:  ResourceUsage{all.MsgThroughputIn * 8 / 1000, -1},
+		BandwidthOut: ResourceUsage{all.MsgThroughputOut * 8 / 1000, -1},
 		MessageRates: all.MessageRates, Topics: all.Topics, Consumers: all.Consumers, Producers: all.Producers,
 		NumBundles: len(bundles), Bundles: append([]string{}, slices.Sorted(maps.Keys(bundles))...), LastStats: bundles,
 	}

@@ -55,9 +55,12 @@ const expiredTokensHelp = "Tokens refused because they have expired."
 func (tb *tableBuilder) authenticationTables() []table {
 	tables := []table{
 		newTable(tb, outcomeRows(""), labelling[outcomeRow]{always: []label[outcomeRow]{
-			textLabel("pulsar.authentication.provider", (*outcomeRow).provider), textLabel("pulsar.authentication.method", (*outcomeRow).method),
-			textLabel("pulsar.authentication.result", (*outcomeRow).result), textLabel("pulsar.authentication.error", (*outcomeRow).reason),
-		}}, series.Counter("pulsar.authentication.operation.count", "{operation}", "Credentials accepted or refused.", (*outcomeRow).count)),
+			textLabel("pulsar.authentication.provider", (*outcomeRow).provider),
+			textLabel("pulsar.authentication.method", (*outcomeRow).method),
+			textLabel("pulsar.authentication.result", (*outcomeRow).result),
+			textLabel("pulsar.authentication.error", (*outcomeRow).reason),
+		}}, series.Counter("pulsar.authentication.operation.count", "{operation}", "Credentials accepted or refused.",
+			(*outcomeRow).count)),
 		newTable(tb, (*snapshot).tokensRows, labelling[tokensRow]{},
 			series.Counter("pulsar.authentication.token.expired.count", "{token}", expiredTokensHelp, (*tokensRow).expired),
 			timeLeft("pulsar.authentication.token.expiry.duration", "s", 60)),
@@ -74,7 +77,8 @@ func (tb *tableBuilder) authenticationTables() []table {
 			classicCounter("pulsar_authentication_success_total", "Credentials accepted.", (*outcomeRow).count)),
 		newTable(tb, outcomeRows("failure"), labelling[outcomeRow]{always: append(labels, textLabel("reason", (*outcomeRow).reason))},
 			classicCounter("pulsar_authentication_failures_total", "Credentials refused.", (*outcomeRow).count)),
-		newTable(tb, (*snapshot).tokensRows, labelling[tokensRow]{always: []label[tokensRow]{fixedLabel[tokensRow]("cluster", tb.opts.ClusterName)}},
+		newTable(tb, (*snapshot).tokensRows,
+			labelling[tokensRow]{always: []label[tokensRow]{fixedLabel[tokensRow]("cluster", tb.opts.ClusterName)}},
 			classicCounter("pulsar_expired_token_total", expiredTokensHelp, (*tokensRow).expired),
 			timeLeft("pulsar_expiring_token_minutes", "min", 1).To(series.OnlyPrometheus)))
 }
@@ -85,7 +89,9 @@ func timeLeft(name, unit string, perMinute float64) series.Column[tokensRow] {
 		bounds[i] *= perMinute
 	}
 	return series.Column[tokensRow]{
-		Desc:  series.Desc{Name: name, Unit: unit, Help: "Time that accepted tokens had left.", Kind: series.KindHistogram, Float: true, Bounds: bounds},
+		Desc: series.Desc{
+			Name: name, Unit: unit, Help: "Time that accepted tokens had left.", Kind: series.KindHistogram, Float: true, Bounds: bounds,
+		},
 		Merge: series.Growth,
 		Read: func(r *tokensRow, values []float64) {
 			values[0] = r.MinutesLeft * perMinute

@@ -10,48 +10,65 @@ import (
 
 // brokerTables are the metrics of the broker as a whole.
 func (tb *tableBuilder) brokerTables() []table {
-	columns := slices.Concat(connectionColumns(), throttleColumns(), loadColumns(), sweepColumns(), balancerColumns(), messageColumns(), cacheColumns(), totalColumns(&tb.opts.Metrics))
+	columns := slices.Concat(connectionColumns(), throttleColumns(), loadColumns(), sweepColumns(), balancerColumns(),
+		messageColumns(), cacheColumns(), totalColumns(&tb.opts.Metrics))
 	return []table{newTable(tb, (*snapshot).brokerRows, labelling[snapshot]{}, columns...)}
 }
 
 func connectionColumns() []series.Column[snapshot] {
 	const status = "pulsar.connection.create.operation.status"
 	return []series.Column[snapshot]{
-		series.UpDown("pulsar.broker.connection.count", "{connection}", "Connections that are active, were opened (open), were closed (close).",
+		series.UpDown("pulsar.broker.connection.count", "{connection}",
+			"Connections that are active, were opened (open), were closed (close).",
 			func(r *snapshot) int64 { return r.Ingress.Counts.Active() }).With("pulsar.connection.status", "active"),
 		series.Also("open", func(r *snapshot) int64 { return r.Ingress.Counts.Opened.Load() }),
 		series.Also("close", func(r *snapshot) int64 { return r.Ingress.Counts.Closed.Load() }),
-		series.UpDown("pulsar.broker.connection.create.operation.count", "{operation}", "Connections accepted (success) or refused at a limit (failure).",
+		series.UpDown("pulsar.broker.connection.create.operation.count", "{operation}",
+			"Connections accepted (success) or refused at a limit (failure).",
 			func(r *snapshot) int64 { return r.Ingress.Counts.Accepted.Load() }).With(status, "success"),
 		series.Also("failure", func(r *snapshot) int64 { return r.Ingress.Counts.Refused.Load() }),
 		classicCounter("pulsar_broker_connection_create_operation_count_total", "Connections accepted.",
 			func(r *snapshot) int64 { return r.Ingress.Counts.Accepted.Load() }).With(status, "success"),
-		series.Counter("pulsar.broker.connection.rate_limit.count", "{operation}", "Times a connection was paused and resumed; throttled and unthrottled: for a publish rate.",
-			func(r *snapshot) int64 { return r.Ingress.Counts.Paused.Load() }).With("pulsar.connection.rate_limit.operation.name", "paused"),
+		series.Counter("pulsar.broker.connection.rate_limit.count", "{operation}",
+			"Times a connection was paused and resumed; throttled and unthrottled: for a publish rate.",
+			func(r *snapshot) int64 {
+				return r.Ingress.Counts.Paused.Load()
+			}).With("pulsar.connection.rate_limit.operation.name", "paused"),
 		series.Also("resumed", func(r *snapshot) int64 { return r.Ingress.Counts.Resumed.Load() }),
-		series.Also("throttled", func(r *snapshot) int64 { begun, _ := r.Ingress.Counts.RateThrottles(); return begun }),
-		series.Also("unthrottled", func(r *snapshot) int64 { _, ended := r.Ingress.Counts.RateThrottles(); return ended }),
+		series.Also("throttled", func(r *snapshot) int64 {
+			begun, _ := r.Ingress.Counts.RateThrottles()
+			return begun
+		}),
+		series.Also("unthrottled", func(r *snapshot) int64 {
+			_, ended := r.Ingress.Counts.RateThrottles()
+			return ended
+		}),
 	}
 }
 
 func throttleColumns() []series.Column[snapshot] {
 	var now, ever []series.Column[snapshot]
 	for i, reason := range ingress.ThrottleNames {
-		now = append(now, series.UpDown("geminga.broker.connection.throttled", "{connection}", "Connections that are not read now, by reason.",
-			func(r *snapshot) int64 { return r.Ingress.Counts.Throttles[i].Now.Load() }).With("reason", reason))
-		ever = append(ever, series.Counter("geminga.broker.connection.throttle.count", "{event}", "Times a connection was stopped, by reason.",
-			func(r *snapshot) int64 { return r.Ingress.Counts.Throttles[i].Ever.Load() }).With("reason", reason))
+		now = append(now,
+			series.UpDown("geminga.broker.connection.throttled", "{connection}", "Connections that are not read now, by reason.",
+				func(r *snapshot) int64 { return r.Ingress.Counts.Throttles[i].Now.Load() }).With("reason", reason))
+		ever = append(ever,
+			series.Counter("geminga.broker.connection.throttle.count", "{event}", "Times a connection was stopped, by reason.",
+				func(r *snapshot) int64 { return r.Ingress.Counts.Throttles[i].Ever.Load() }).With("reason", reason))
 	}
 	return append(now, ever...)
 }
 
 func loadColumns() []series.Column[snapshot] {
 	return []series.Column[snapshot]{
-		series.Gauge("pulsar.broker.publish.in.progress.buffer.memory.usage", "By", "Size of the receive buffers that request frames keep, each counted once and whole.",
+		series.Gauge("pulsar.broker.publish.in.progress.buffer.memory.usage", "By",
+			"Size of the receive buffers that request frames keep, each counted once and whole.",
 			func(r *snapshot) int64 { return r.Ingress.Memory.Used.Load() }),
-		series.Gauge("pulsar.broker.publish.in.progress.buffer.memory.throttled", "", "1 while no socket is read because request frames keep too much memory.",
+		series.Gauge("pulsar.broker.publish.in.progress.buffer.memory.throttled", "",
+			"1 while no socket is read because request frames keep too much memory.",
 			func(r *snapshot) int { return oneIf(r.Ingress.Memory.Throttled.Load()) }),
-		series.UpDown("geminga.broker.memory.usage", "By", "Memory of requestFrames, of the entry cache, and outbound: waiting to be written to clients.",
+		series.UpDown("geminga.broker.memory.usage", "By",
+			"Memory of requestFrames, of the entry cache, and outbound: waiting to be written to clients.",
 			func(r *snapshot) int64 { return r.Ingress.Memory.Used.Load() }).With("pool", "requestFrames"),
 		series.Also("cache", func(r *snapshot) int64 { return r.cache.Bytes }),
 		series.Also("outbound", func(r *snapshot) int64 { return r.Ingress.Group.Unsent() }),
@@ -72,7 +89,8 @@ func loadColumns() []series.Column[snapshot] {
 		series.UpDown("geminga.broker.executor.queue.size", "{task}", "Tasks that wait for the topic or subscription executors.",
 			func(r *snapshot) int { return queuedIn(r.Topics.TopicPool) }).With("pool", "topic"),
 		series.Also("subscription", func(r *snapshot) int { return queuedIn(r.Topics.TopicEnv.Subscriptions) }),
-		series.UpDown("geminga.broker.metrics.stale_topics", "{topic}", "Topics that did not answer in time, and count with their figures of before.",
+		series.UpDown("geminga.broker.metrics.stale_topics", "{topic}",
+			"Topics that did not answer in time, and count with their figures of before.",
 			func(r *snapshot) int { return r.stale }),
 	}
 }
@@ -93,9 +111,11 @@ func messageColumns() []series.Column[snapshot] {
 			func(r *snapshot) int64 { return r.Topics.TopicEnv.Metrics.Searched.Bytes.Load() }),
 		series.UpDown("pulsar.broker.managed_ledger.count", "{managed_ledger}", "Persistent topics that are open.",
 			func(r *snapshot) int { return len(r.ledgerRows()) }),
-		series.Counter("pulsar.broker.managed_ledger.cursor.persist.unacked_ranges.truncated", "{truncation}", "Cursor states with more ranges than are kept.",
+		series.Counter("pulsar.broker.managed_ledger.cursor.persist.unacked_ranges.truncated", "{truncation}",
+			"Cursor states with more ranges than are kept.",
 			func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.RangesTruncated.Load() }),
-		series.Counter("pulsar.broker.managed_ledger.cursor.persist.batch_deleted_indexes.truncated", "{truncation}", "Times a cursor had more partly acknowledged batches than are kept.",
+		series.Counter("pulsar.broker.managed_ledger.cursor.persist.batch_deleted_indexes.truncated", "{truncation}",
+			"Times a cursor had more partly acknowledged batches than are kept.",
 			func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.BatchesTruncated.Load() }),
 	}
 }
@@ -105,16 +125,19 @@ func cacheColumns() []series.Column[snapshot] {
 	return []series.Column[snapshot]{
 		series.UpDown("pulsar.broker.managed_ledger.cache.entry.size", "{By}", "Bytes in the entry cache.",
 			func(r *snapshot) int64 { return r.cache.Bytes }),
-		series.UpDown("pulsar.broker.managed_ledger.cache.entry.count", "{entry}", "Entries that are in the cache (active), were inserted, were evicted.",
+		series.UpDown("pulsar.broker.managed_ledger.cache.entry.count", "{entry}",
+			"Entries that are in the cache (active), were inserted, were evicted.",
 			func(r *snapshot) int64 { return r.cache.Entries }).With("pulsar.managed_ledger.cache.entry.status", "active"),
 		series.Also("inserted", func(r *snapshot) int64 { return r.cache.Inserted }),
 		series.Also("evicted", func(r *snapshot) int64 { return r.cache.Evicted }),
 		series.Counter("pulsar.broker.managed_ledger.cache.eviction.count", "{eviction}", "Entries evicted from the cache.",
 			func(r *snapshot) int64 { return r.cache.Evicted }),
-		series.Counter("pulsar.broker.managed_ledger.cache.operation.count", "{entry}", "Entries read from the cache (hit) and from the bookies (miss).",
+		series.Counter("pulsar.broker.managed_ledger.cache.operation.count", "{entry}",
+			"Entries read from the cache (hit) and from the bookies (miss).",
 			func(r *snapshot) int64 { return r.cache.Hits }).With(status, "hit"),
 		series.Also("miss", func(r *snapshot) int64 { return r.cache.Misses }),
-		series.Counter("pulsar.broker.managed_ledger.cache.operation.size", "{By}", "Bytes read from the cache (hit) and from the bookies (miss).",
+		series.Counter("pulsar.broker.managed_ledger.cache.operation.size", "{By}",
+			"Bytes read from the cache (hit) and from the bookies (miss).",
 			func(r *snapshot) int64 { return r.cache.HitBytes }).With(status, "hit"),
 		series.Also("miss", func(r *snapshot) int64 { return r.cache.MissBytes }),
 	}
@@ -127,14 +150,16 @@ func totalColumns(o *MetricsOptions) []series.Column[snapshot] {
 		classicCounter("pulsar_broker_managed_ledger_message_outgoing_count_total", "Entries written by all topics.",
 			func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.Added.Load() }).With(ledgerStatus, "success"),
 		series.Also("failure", func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.AddsFailed.Load() }),
-		classicCounter("pulsar_broker_managed_ledger_message_outgoing_logical_size_bytes_total", "Bytes written by all topics, without replicas.",
+		classicCounter("pulsar_broker_managed_ledger_message_outgoing_logical_size_bytes_total",
+			"Bytes written by all topics, without replicas.",
 			func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.AddedBytes.Load() }),
 		classicCounter("pulsar_broker_managed_ledger_message_incoming_count_total", "Reads of all topics.",
 			func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.Reads.Load() }).With(ledgerStatus, "success"),
 		series.Also("failure", func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.ReadsFailed.Load() }),
 		classicCounter("pulsar_broker_managed_ledger_message_incoming_size_bytes_total", "Bytes read by all topics.",
 			func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.ReadBytes.Load() }),
-		classicCounter("pulsar_broker_managed_ledger_message_incoming_cache_miss_count_total", "Reads of all topics that went to the bookies.",
+		classicCounter("pulsar_broker_managed_ledger_message_incoming_cache_miss_count_total",
+			"Reads of all topics that went to the bookies.",
 			func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.Misses.Load() }),
 		classicCounter("pulsar_broker_managed_ledger_mark_delete_count_total", "Moves of all mark-delete positions.",
 			func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.MarkDeletes.Load() }),

@@ -149,12 +149,14 @@ func (tb *tableBuilder) schemaTables() []table {
 }
 
 func (tb *tableBuilder) classicMetadataTable() table {
-	c := series.Latencies("pulsar_metadata_store_ops_latency_ms", "Time of a get, put or del in the metadata.", func(t *timing) *series.Buckets {
-		return &series.Buckets{Counts: t.took.Counts, Sum: 1000 * t.took.Sum}
-	}).To(series.OnlyPrometheus)
+	c := series.Latencies("pulsar_metadata_store_ops_latency_ms", "Time of a get, put or del in the metadata.",
+		func(t *timing) *series.Buckets {
+			return &series.Buckets{Counts: t.took.Counts, Sum: 1000 * t.took.Sum}
+		}).To(series.OnlyPrometheus)
 	c.Unit, c.Bounds = "ms", latencyMillis()
 	return newTable(tb, tb.metrics.metadataCalls.rows, labelling[timing]{always: []label[timing]{
 		fixedLabel[timing]("cluster", tb.opts.ClusterName), fixedLabel[timing]("name", metadataStoreName),
-		textLabel("type", func(t *timing) string { return t.request }), textLabel("status", func(t *timing) string { return t.outcome }),
+		textLabel("type", func(t *timing) string { return t.request }),
+		textLabel("status", func(t *timing) string { return t.outcome }),
 	}}, c)
 }

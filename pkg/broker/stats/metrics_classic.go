@@ -17,9 +17,11 @@ func (tb *tableBuilder) classicTables() []table {
 		newTable(tb, (*snapshot).topicRows, classicSums[topicRow](tb, "namespace", (*meteredTopic).namespaceText),
 			classicGauge("pulsar_topics_count", "Topics that are open.", one[topicRow])),
 		newTable(tb, (*snapshot).allTopicRows, classicLabelling[topicRow](tb), classicTopicColumns()...),
-		newTable(tb, (*snapshot).storageRows, classicLabelling[topicRow](tb), append(classicStorageColumns(), classicBucketColumns()...)...),
+		newTable(tb, (*snapshot).storageRows, classicLabelling[topicRow](tb),
+			append(classicStorageColumns(), classicBucketColumns()...)...),
 		newTable(tb, (*snapshot).compactionRows, classicLabelling[topicRow](tb), classicCompactionColumns()...),
-		newTable(tb, (*snapshot).subscriptionRows, classicLabelling[subscriptionRow](tb).with(subscription), classicSubscriptionColumns()...),
+		newTable(tb, (*snapshot).subscriptionRows, classicLabelling[subscriptionRow](tb).with(subscription),
+			classicSubscriptionColumns()...),
 		tb.classicReplicationTable(),
 	})
 	if o.Consumers {
@@ -61,12 +63,14 @@ func classicTopicColumns() []series.Column[topicRow] {
 			func(r *topicRow) float64 { return r.AverageMsgSize }).By(series.Alone),
 		classicCounter("pulsar_in_messages_total", "Messages stored.", func(r *topicRow) int64 { return r.MsgInCounter }),
 		classicCounter("pulsar_in_bytes_total", "Bytes stored.", func(r *topicRow) int64 { return r.BytesInCounter }),
-		classicGauge("pulsar_msg_backlog", "Entries in the backlogs of all subscriptions.", func(r *topicRow) int64 { return r.MsgBacklog }),
+		classicGauge("pulsar_msg_backlog", "Entries in the backlogs of all subscriptions.",
+			func(r *topicRow) int64 { return r.MsgBacklog }),
 		classicGauge("pulsar_publish_rate_limit_times", "Times a send had to wait for a publish rate.",
 			func(r *topicRow) int64 { return r.PublishRateLimitedTimes }).By(series.Growth),
 		classicGauge("pulsar_storage_size", "Bytes stored, times the replicas of the current ledger.",
 			func(r *topicRow) int64 { return r.replicatedSize() }),
-		classicGauge("pulsar_storage_logical_size", "Bytes stored, without replicas.", func(r *topicRow) int64 { return r.StorageSize }),
+		classicGauge("pulsar_storage_logical_size", "Bytes stored, without replicas.",
+			func(r *topicRow) int64 { return r.StorageSize }),
 	}
 }
 
@@ -90,7 +94,9 @@ func classicStorageColumns() []series.Column[topicRow] {
 		classicCounter("pulsar_storage_backlog_quota_exceeded_evictions_total", "Times a backlog was cut to its quota of size or time.",
 			func(r *topicRow) int64 { return r.EvictionsBySize }).With("quota_type", "size"),
 		series.Also("time", func(r *topicRow) int64 { return r.EvictionsByTime }),
-		classicGauge("pulsar_storage_write_rate", "Entries written per second.", func(r *topicRow) float64 { return r.Activity.Added.Rate }),
+		classicGauge("pulsar_storage_write_rate", "Entries written per second.", func(r *topicRow) float64 {
+			return r.Activity.Added.Rate
+		}),
 		classicGauge("pulsar_storage_read_rate", "Entries read per second.", func(r *topicRow) float64 { return r.Activity.Read.Rate }),
 		classicGauge("pulsar_storage_read_cache_misses_rate", "Reads per second that went to the bookies.",
 			func(r *topicRow) float64 { return r.Activity.Misses.Rate }),
@@ -106,7 +112,9 @@ func classicBundleColumns() []series.Column[topicRow] {
 		classicGauge("pulsar_bundle_consumer_count", "Connected consumers.", func(r *topicRow) int { return r.ConsumerCount }),
 		classicGauge("pulsar_bundle_msg_rate_in", "Messages stored per second.", func(r *topicRow) float64 { return r.MsgRateIn }),
 		classicGauge("pulsar_bundle_msg_rate_out", "Messages delivered per second.", func(r *topicRow) float64 { return r.MsgRateOut }),
-		classicGauge("pulsar_bundle_msg_throughput_in", "Bytes stored per second.", func(r *topicRow) float64 { return r.MsgThroughputIn }),
+		classicGauge("pulsar_bundle_msg_throughput_in", "Bytes stored per second.", func(r *topicRow) float64 {
+			return r.MsgThroughputIn
+		}),
 		classicGauge("pulsar_bundle_msg_throughput_out", "Bytes delivered per second.",
 			func(r *topicRow) float64 { return r.MsgThroughputOut }),
 	}
@@ -116,7 +124,8 @@ func classicSubscriptionColumns() []series.Column[subscriptionRow] {
 	return []series.Column[subscriptionRow]{
 		classicCounter("pulsar_out_messages_total", "Messages delivered.", func(r *subscriptionRow) int64 { return r.MsgOutCounter }),
 		classicCounter("pulsar_out_bytes_total", "Bytes delivered.", func(r *subscriptionRow) int64 { return r.BytesOutCounter }),
-		classicGauge("pulsar_subscription_back_log", "Entries not acknowledged.", func(r *subscriptionRow) int64 { return r.MsgBacklog }),
+		classicGauge("pulsar_subscription_back_log", "Entries not acknowledged.",
+			func(r *subscriptionRow) int64 { return r.MsgBacklog }),
 		classicGauge("pulsar_subscription_back_log_no_delayed", "Entries not acknowledged, without delayed ones.",
 			func(r *subscriptionRow) int64 { return r.MsgBacklogNoDelayed }),
 		classicGauge("pulsar_subscription_storage_backlog_age_seconds", "Age of the oldest message in the backlog; -1: none.",
@@ -131,7 +140,9 @@ func classicSubscriptionColumns() []series.Column[subscriptionRow] {
 			func(r *subscriptionRow) int64 { return r.UnackedMessages }),
 		classicGauge("pulsar_subscription_blocked_on_unacked_messages", "1 while there are too many unacknowledged messages.",
 			func(r *subscriptionRow) int { return oneIf(r.BlockedSubscriptionOnUnackedMsgs) }),
-		classicGauge("pulsar_subscription_consumers_count", "Connected consumers.", func(r *subscriptionRow) int { return r.ConsumerCount }),
+		classicGauge("pulsar_subscription_consumers_count", "Connected consumers.", func(r *subscriptionRow) int {
+			return r.ConsumerCount
+		}),
 		classicGauge("pulsar_subscription_msg_rate_out", "Messages delivered per second.",
 			func(r *subscriptionRow) float64 { return r.MsgRateOut }),
 		classicGauge("pulsar_subscription_msg_throughput_out", "Bytes delivered per second.",
@@ -154,23 +165,33 @@ func classicSubscriptionColumns() []series.Column[subscriptionRow] {
 			func(r *subscriptionRow) int64 { return r.LastConsumedTimestamp }).By(series.Max),
 		classicGauge("pulsar_subscription_last_consumed_flow_timestamp", "Time of the last permits, in ms since 1970.",
 			func(r *subscriptionRow) int64 { return r.LastConsumedFlowTimestamp }).By(series.Max),
-		classicGauge("pulsar_subscription_last_mark_delete_advanced_timestamp", "Time of the last move of the mark-delete position, in ms since 1970.",
+		classicGauge("pulsar_subscription_last_mark_delete_advanced_timestamp",
+			"Time of the last move of the mark-delete position, in ms since 1970.",
 			func(r *subscriptionRow) int64 { return r.LastMarkDeleteAdvancedTimestamp }).By(series.Max),
-		classicGauge("pulsar_subscription_dispatch_throttled_msg_events", "Times dispatch waited for the message rate of the subscription or topic.",
-			func(r *subscriptionRow) int64 { return r.DispatchThrottledMsgEventsBySubscriptionLimit }).By(series.Growth).With("reason", "subscription"),
+		classicGauge("pulsar_subscription_dispatch_throttled_msg_events",
+			"Times dispatch waited for the message rate of the subscription or topic.",
+			func(r *subscriptionRow) int64 {
+				return r.DispatchThrottledMsgEventsBySubscriptionLimit
+			}).By(series.Growth).With("reason", "subscription"),
 		series.Also("topic", func(r *subscriptionRow) int64 { return r.DispatchThrottledMsgEventsByTopicLimit }),
-		classicGauge("pulsar_subscription_dispatch_throttled_bytes_events", "Times dispatch waited for the byte rate of the subscription or topic.",
-			func(r *subscriptionRow) int64 { return r.DispatchThrottledBytesEventsBySubscriptionLimit }).By(series.Growth).With("reason", "subscription"),
+		classicGauge("pulsar_subscription_dispatch_throttled_bytes_events",
+			"Times dispatch waited for the byte rate of the subscription or topic.",
+			func(r *subscriptionRow) int64 {
+				return r.DispatchThrottledBytesEventsBySubscriptionLimit
+			}).By(series.Growth).With("reason", "subscription"),
 		series.Also("topic", func(r *subscriptionRow) int64 { return r.DispatchThrottledBytesEventsByTopicLimit }),
 	}
 }
 
 func classicConsumerColumns() []series.Column[consumerRow] {
 	return []series.Column[consumerRow]{
-		classicGauge("pulsar_consumer_msg_rate_out", "Messages delivered per second.", func(r *consumerRow) float64 { return r.MsgRateOut }),
+		classicGauge("pulsar_consumer_msg_rate_out", "Messages delivered per second.",
+			func(r *consumerRow) float64 { return r.MsgRateOut }),
 		classicGauge("pulsar_consumer_msg_throughput_out", "Bytes delivered per second.",
 			func(r *consumerRow) float64 { return r.MsgThroughputOut }),
-		classicGauge("pulsar_consumer_msg_ack_rate", "Acknowledgements per second.", func(r *consumerRow) float64 { return r.MessageAckRate }),
+		classicGauge("pulsar_consumer_msg_ack_rate", "Acknowledgements per second.", func(r *consumerRow) float64 {
+			return r.MessageAckRate
+		}),
 		classicGauge("pulsar_consumer_msg_rate_redeliver", "Messages delivered again per second.",
 			func(r *consumerRow) float64 { return r.MsgRateRedeliver }),
 		classicGauge("pulsar_consumer_unacked_messages", "Messages delivered and not acknowledged; Shared and Key_Shared.",

@@ -12,7 +12,9 @@ import (
 func (tb *tableBuilder) classicBrokerTables() []table {
 	version, commit, _ := strings.Cut(tb.opts.Version, "+")
 	return []table{
-		tb.classicBrokerTable([]series.Column[snapshot]{classicGauge("pulsar_version_info", "1; the labels name Geminga's build.", one[snapshot])},
+		tb.classicBrokerTable([]series.Column[snapshot]{
+			classicGauge("pulsar_version_info", "1; the labels name Geminga's build.", one[snapshot]),
+		},
 			fixedLabel[snapshot]("version", version), fixedLabel[snapshot]("commit", commit)),
 		tb.classicBrokerTable(append(classicSumColumns(), classicRequestColumns()...)),
 		tb.classicCacheTable(), tb.classicConnectionTable(), tb.classicMetadataTable(),
@@ -20,7 +22,9 @@ func (tb *tableBuilder) classicBrokerTables() []table {
 }
 
 func (tb *tableBuilder) classicBrokerTable(columns []series.Column[snapshot], labels ...label[snapshot]) table {
-	return newTable(tb, (*snapshot).brokerRows, labelling[snapshot]{always: append(labels, fixedLabel[snapshot]("cluster", tb.opts.ClusterName))}, columns...)
+	return newTable(tb, (*snapshot).brokerRows, labelling[snapshot]{
+		always: append(labels, fixedLabel[snapshot]("cluster", tb.opts.ClusterName)),
+	}, columns...)
 }
 
 // overTopics sums a figure of all topics, open or closed.
@@ -48,14 +52,27 @@ func classicSumColumns() []series.Column[snapshot] {
 	return []series.Column[snapshot]{
 		classicGauge("pulsar_broker_topics_count", "Topics that are open.", func(r *snapshot) int { return len(r.topicStats) }),
 		classicGauge("pulsar_broker_subscriptions_count", "Subscriptions.", func(r *snapshot) int { return len(r.subs) }),
-		classicGauge("pulsar_broker_producers_count", "Connected producers.", overTopics(func(r *topicRow) int { return r.ProducerCount })),
-		classicGauge("pulsar_broker_consumers_count", "Connected consumers.", overTopics(func(r *topicRow) int { return r.ConsumerCount })),
-		classicGauge("pulsar_broker_rate_in", "Messages stored per second.", overTopics(func(r *topicRow) float64 { return r.MsgRateIn })),
-		classicGauge("pulsar_broker_rate_out", "Messages delivered per second.", overTopics(func(r *topicRow) float64 { return r.MsgRateOut })),
-		classicGauge("pulsar_broker_throughput_in", "Bytes stored per second.", overTopics(func(r *topicRow) float64 { return r.MsgThroughputIn })),
-		classicGauge("pulsar_broker_throughput_out", "Bytes delivered per second.", overTopics(func(r *topicRow) float64 { return r.MsgThroughputOut })),
-		classicGauge("pulsar_broker_msg_backlog", "Entries in all backlogs.", overTopics(func(r *topicRow) int64 { return r.MsgBacklog })),
-		classicGauge("pulsar_broker_storage_size", "Bytes stored, with replicas.", overTopics(func(r *topicRow) int64 { return r.replicatedSize() })),
+		classicGauge("pulsar_broker_producers_count", "Connected producers.", overTopics(func(r *topicRow) int {
+			return r.ProducerCount
+		})),
+		classicGauge("pulsar_broker_consumers_count", "Connected consumers.", overTopics(func(r *topicRow) int {
+			return r.ConsumerCount
+		})),
+		classicGauge("pulsar_broker_rate_in", "Messages stored per second.",
+			overTopics(func(r *topicRow) float64 { return r.MsgRateIn })),
+		classicGauge("pulsar_broker_rate_out", "Messages delivered per second.",
+			overTopics(func(r *topicRow) float64 { return r.MsgRateOut })),
+		classicGauge("pulsar_broker_throughput_in", "Bytes stored per second.", overTopics(func(r *topicRow) float64 {
+			return r.MsgThroughputIn
+		})),
+		classicGauge("pulsar_broker_throughput_out", "Bytes delivered per second.", overTopics(func(r *topicRow) float64 {
+			return r.MsgThroughputOut
+		})),
+		classicGauge("pulsar_broker_msg_backlog", "Entries in all backlogs.",
+			overTopics(func(r *topicRow) int64 { return r.MsgBacklog })),
+		classicGauge("pulsar_broker_storage_size", "Bytes stored, with replicas.", overTopics(func(r *topicRow) int64 {
+			return r.replicatedSize()
+		})),
 		classicGauge("pulsar_broker_storage_logical_size", "Bytes stored, without replicas.",
 			overTopics(func(r *topicRow) int64 { return r.StorageSize })),
 		classicGauge("pulsar_broker_storage_write_rate", "Entries written per second.",
@@ -102,7 +119,9 @@ func classicRequestColumns() []series.Column[snapshot] {
 
 func classicSummary(name, help string, read func(*snapshot) *series.Summary, quantiles ...float64) series.Column[snapshot] {
 	return series.Column[snapshot]{
-		Desc: series.Desc{Name: name, Unit: "ms", Help: help + " In ms.", Kind: series.KindSummary, Outlet: series.OnlyPrometheus, Bounds: quantiles},
+		Desc: series.Desc{
+			Name: name, Unit: "ms", Help: help + " In ms.", Kind: series.KindSummary, Outlet: series.OnlyPrometheus, Bounds: quantiles,
+		},
 		Read: func(r *snapshot, values []float64) { read(r).Fill(time.Now(), quantiles, values) },
 	}
 }
@@ -133,10 +152,14 @@ func (tb *tableBuilder) classicConnectionTable() table {
 		host = tb.opts.ID
 	}
 	return tb.classicBrokerTable([]series.Column[snapshot]{
-		classicGauge("pulsar_active_connections", "Connections that are open.", func(r *snapshot) int64 { return r.Ingress.Counts.Active() }),
+		classicGauge("pulsar_active_connections", "Connections that are open.", func(r *snapshot) int64 {
+			return r.Ingress.Counts.Active()
+		}),
 		classicGauge("pulsar_connection_created_total_count", "Connections opened.",
 			func(r *snapshot) int64 { return r.Ingress.Counts.Opened.Load() }),
-		classicGauge("pulsar_connection_closed_total_count", "Connections closed.", func(r *snapshot) int64 { return r.Ingress.Counts.Closed.Load() }),
+		classicGauge("pulsar_connection_closed_total_count", "Connections closed.", func(r *snapshot) int64 {
+			return r.Ingress.Counts.Closed.Load()
+		}),
 		classicGauge("pulsar_connection_create_success_count", "Connections accepted.",
 			func(r *snapshot) int64 { return r.Ingress.Counts.Accepted.Load() }),
 		classicGauge("pulsar_connection_create_fail_count", "Connections refused at a limit.",

@@ -15,7 +15,8 @@ func (tb *tableBuilder) classicLedgerTables() (tables []table) {
 	}
 	if tb.opts.Metrics.Cursors {
 		n := classicSums[subscriptionRow](tb, "namespace", (*meteredTopic).ledgerNamespace).with(
-			topicLabel[subscriptionRow]("ledger_name", (*meteredTopic).ledgerName), textLabel("cursor_name", func(r *subscriptionRow) string { return r.name }))
+			topicLabel[subscriptionRow]("ledger_name", (*meteredTopic).ledgerName), textLabel("cursor_name",
+				func(r *subscriptionRow) string { return r.name }))
 		n.limit = tb.opts.Metrics.topicLimit()
 		tables = append(tables, newTable(tb, (*snapshot).cursorRows, n, classicCursorColumns()...))
 	}
@@ -35,15 +36,20 @@ func (tb *tableBuilder) classicLedgerTable() table {
 			func(r *topicRow) float64 { return r.Activity.Added.Throughput * float64(r.Activity.Replicas) }),
 		classicGauge("pulsar_ml_AddEntrySucceed", "Entries written in the last minute.",
 			func(r *topicRow) int64 { return r.Activity.EntrySize.Recent.Count() }),
-		classicGauge("pulsar_ml_ReadEntriesRate", "Entries read per second.", func(r *topicRow) float64 { return r.Activity.Read.Rate }),
+		classicGauge("pulsar_ml_ReadEntriesRate", "Entries read per second.", func(r *topicRow) float64 {
+			return r.Activity.Read.Rate
+		}),
 		classicGauge("pulsar_ml_ReadEntriesBytesRate", "Bytes read per second.",
 			func(r *topicRow) float64 { return r.Activity.Read.Throughput }),
 		classicGauge("pulsar_ml_ReadEntriesOpsCacheMissesRate", "Reads per second that went to the bookies.",
 			func(r *topicRow) float64 { return r.Activity.Misses.Rate }),
 		classicGauge("pulsar_ml_MarkDeleteRate", "Moves of mark-delete positions per second.",
 			func(r *topicRow) float64 { return r.Activity.MarkDeletes.Rate }),
-		classicGauge("pulsar_ml_NumberOfMessagesInBacklog", "Entries in all backlogs.", func(r *topicRow) int64 { return r.MsgBacklog }),
-		classicGauge("pulsar_ml_StoredMessagesSize", "Bytes stored, with replicas.", func(r *topicRow) int64 { return r.replicatedSize() }),
+		classicGauge("pulsar_ml_NumberOfMessagesInBacklog", "Entries in all backlogs.",
+			func(r *topicRow) int64 { return r.MsgBacklog }),
+		classicGauge("pulsar_ml_StoredMessagesSize", "Bytes stored, with replicas.", func(r *topicRow) int64 {
+			return r.replicatedSize()
+		}),
 	}
 	for _, h := range classicHistograms() {
 		columns = append(columns, h.rates()...)
@@ -89,7 +95,8 @@ func classicHistograms() []classicHistogram {
 		"pulsar_storage_write_latency_", "pulsar_ml_AddEntryLatencyBuckets", "time to store", "ms", 1000, latencyMillis(), latencies,
 		func(r *topicRow) *series.Buckets { return &r.Activity.AddLatency.Recent },
 	}, {
-		"pulsar_storage_ledger_write_latency_", "pulsar_ml_LedgerAddEntryLatencyBuckets", "time at the bookies", "ms", 1000, latencyMillis(), latencies,
+		"pulsar_storage_ledger_write_latency_", "pulsar_ml_LedgerAddEntryLatencyBuckets", "time at the bookies", "ms", 1000,
+		latencyMillis(), latencies,
 		func(r *topicRow) *series.Buckets { return &r.Activity.LedgerLatency.Recent },
 	}, {
 		"pulsar_entry_size_", "pulsar_ml_EntrySizeBuckets", "size", "bytes", 1, series.SizeBounds(), sizes,
@@ -137,5 +144,6 @@ func (h classicHistogram) rates() (columns []series.Column[topicRow]) {
 		c := classicGauge(h.ofNamespace, fmt.Sprintf("Entries per second, by %s in %s.", h.what, h.unit), rate(i))
 		columns = append(columns, c.With("quantile", fmt.Sprintf("%.1f_%.1f", h.lower(i), bound)))
 	}
-	return append(columns, classicGauge(h.ofNamespace+"_OVERFLOW", "Entries per second with a "+h.span(len(h.bounds)), rate(len(h.bounds))))
+	return append(columns,
+		classicGauge(h.ofNamespace+"_OVERFLOW", "Entries per second with a "+h.span(len(h.bounds)), rate(len(h.bounds))))
 }

@@ -18,7 +18,9 @@ import (
 func closedRows(from *Sources, open []*serving.Loaded, most int) (rows []topicRow) {
 	now := time.Now()
 	for _, t := range from.Sweeper.Closed() {
-		_, reopened := slices.BinarySearchFunc(open, t.FullName, func(lt *serving.Loaded, name string) int { return cmp.Compare(lt.FullName, name) })
+		_, reopened := slices.BinarySearchFunc(open, t.FullName, func(lt *serving.Loaded, name string) int {
+			return cmp.Compare(lt.FullName, name)
+		})
 		if t.Summary != nil && t.Summary.Bytes > 0 && !reopened {
 			of := &meteredTopic{name: t.Name, fullName: t.FullName, bundle: t.Bundle, serial: t.Serial}
 			st := statsOfSummary(t.Summary, now)
@@ -39,11 +41,13 @@ func closedRows(from *Sources, open []*serving.Loaded, most int) (rows []topicRo
 func statsOfSummary(s *topic.Summary, now time.Time) *topicstats.Topic {
 	st := &topicstats.Topic{
 		StorageSize: s.Bytes, Activity: &managedledger.Activity{Replicas: s.Replicas}, OldestBacklogMessageAgeSeconds: -1,
-		BacklogQuotaLimitSize: -1, BacklogQuotaLimitTime: -1, Subscriptions: make(map[string]*topicstats.Subscription, len(s.Subscriptions)),
+		BacklogQuotaLimitSize: -1, BacklogQuotaLimitTime: -1, Subscriptions: make(map[string]*topicstats.Subscription,
+			len(s.Subscriptions)),
 	}
 	for name, stored := range s.Subscriptions {
 		sub := &topicstats.Subscription{
-			IsDurable: true, MsgBacklog: stored.Backlog, MsgBacklogNoDelayed: stored.Backlog, BacklogSize: stored.BacklogBytes, BacklogAge: -1,
+			IsDurable: true, MsgBacklog: stored.Backlog, MsgBacklogNoDelayed: stored.Backlog,
+			BacklogSize: stored.BacklogBytes, BacklogAge: -1,
 		}
 		if stored.Backlog > 0 {
 			sub.BlockedOn, sub.BacklogAge = topicstats.ReasonNoConsumers, max(0, now.UnixMilli()-stored.OldestStored)/1000

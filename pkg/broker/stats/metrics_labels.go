@@ -39,8 +39,8 @@ func fixedLabel[T any](key, value string) label[T] {
 	return textLabel(key, func(*T) string { return value })
 }
 
-// labelling has the labels of a table. The first limit rows have all labels. Further rows lack the own labels, and so are summed by
-// namespace; beyond metricsMaxSeriesPerMetric namespaces they lack the shared ones too.
+// labelling has the labels of a table. The first limit rows have all labels. Further rows lack the own labels, and so are summed
+// by namespace; beyond metricsMaxSeriesPerMetric namespaces they lack the shared ones too.
 type labelling[T any] struct {
 	always, shared, own []label[T]
 	limit               int
@@ -51,11 +51,14 @@ func (n labelling[T]) with(own ...label[T]) labelling[T] {
 	return n
 }
 
-func newTable[T interface{ id() series.ID }](tb *tableBuilder, rows func(*snapshot) []T, n labelling[T], columns ...series.Column[T]) table {
+func newTable[T interface{ id() series.ID }](
+	tb *tableBuilder, rows func(*snapshot) []T, n labelling[T], columns ...series.Column[T],
+) table {
 	all := slices.Concat(n.always, n.shared, n.own)
-	t := &series.Table[T]{Columns: columns, Since: tb.opened, ID: func(row *T) series.ID { return (*row).id() }, Levels: []series.Level[T]{
-		level(n.limit, all), level(tb.opts.Metrics.MaxSeries, slices.Concat(n.always, n.shared)), level(0, n.always),
-	}}
+	t := &series.Table[T]{Columns: columns, Since: tb.opened, ID: func(row *T) series.ID { return (*row).id() },
+		Levels: []series.Level[T]{
+			level(n.limit, all), level(tb.opts.Metrics.MaxSeries, slices.Concat(n.always, n.shared)), level(0, n.always),
+		}}
 	t.Levels[0].Skips = func(row *T) bool {
 		of, ok := any(row).(ofTopic)
 		return ok && of.metered().unnamed
@@ -131,7 +134,9 @@ func ledgerLabelling[T ofTopic](tb *tableBuilder) labelling[T] {
 
 // classicSums names sums over the topics that have the same value of one label.
 func classicSums[T ofTopic](tb *tableBuilder, key string, value func(*meteredTopic) string) labelling[T] {
-	return labelling[T]{always: []label[T]{fixedLabel[T]("cluster", tb.opts.ClusterName)}, shared: []label[T]{topicLabel[T](key, value)}}
+	return labelling[T]{
+		always: []label[T]{fixedLabel[T]("cluster", tb.opts.ClusterName)}, shared: []label[T]{topicLabel[T](key, value)},
+	}
 }
 
 func classicLabelling[T ofTopic](tb *tableBuilder) labelling[T] {

@@ -74,7 +74,8 @@ func (tb *tableBuilder) replicationTables() []table {
 	}}
 	return []table{
 		newTable(tb, (*snapshot).replicatorRows, each,
-			series.Counter("pulsar.broker.replication.message.incoming.count", "{message}", "Messages stored that came from another cluster.",
+			series.Counter("pulsar.broker.replication.message.incoming.count", "{message}",
+				"Messages stored that came from another cluster.",
 				func(r *replicatorRow) int64 { return r.MsgInCount }),
 			series.Counter("pulsar.broker.replication.message.outgoing.count", "{message}", "Messages that another cluster has confirmed.",
 				func(r *replicatorRow) int64 { return r.MsgOutCount }),
@@ -82,17 +83,21 @@ func (tb *tableBuilder) replicationTables() []table {
 				func(r *replicatorRow) int64 { return r.BytesInCount }),
 			series.Counter("pulsar.broker.replication.message.outgoing.size", "By", "Bytes that another cluster has confirmed.",
 				func(r *replicatorRow) int64 { return r.BytesOutCount }),
-			series.UpDown("pulsar.broker.replication.message.backlog.count", "{message}", "Entries that another cluster has not confirmed.",
+			series.UpDown("pulsar.broker.replication.message.backlog.count", "{message}",
+				"Entries that another cluster has not confirmed.",
 				func(r *replicatorRow) int64 { return r.ReplicationBacklog }),
 			series.Gauge("pulsar.broker.replication.message.backlog.age", "s", "Age of the oldest of them.",
 				func(r *replicatorRow) int64 { return r.ReplicationDelayInSeconds }).By(series.Max),
-			series.Counter("pulsar.broker.replication.message.expired.count", "{message}", "Entries that expired before they were replicated.",
+			series.Counter("pulsar.broker.replication.message.expired.count", "{message}",
+				"Entries that expired before they were replicated.",
 				func(r *replicatorRow) int64 { return r.MsgExpiredCount }),
-			series.Counter("geminga.broker.replication.message.duplicate.count", "{entry}", "Entries that another cluster sent again, and that were dropped.",
+			series.Counter("geminga.broker.replication.message.duplicate.count", "{entry}",
+				"Entries that another cluster sent again, and that were dropped.",
 				func(r *replicatorRow) int64 { return r.Duplicates }),
 		),
 		newTable(tb, (*snapshot).blockedReplicatorRows, blocked,
-			series.UpDown("geminga.broker.replication.blocked.count", "{topic}", "Topics whose backlog for another cluster does not shrink, by reason.",
+			series.UpDown("geminga.broker.replication.blocked.count", "{topic}",
+				"Topics whose backlog for another cluster does not shrink, by reason.",
 				one[blockedReplicatorRow])),
 	}
 }
@@ -101,16 +106,26 @@ func (tb *tableBuilder) classicReplicationTable() table {
 	n := classicLabelling[replicatorRow](tb)
 	n.always = append(n.always, textLabel("remote_cluster", func(r *replicatorRow) string { return r.cluster }))
 	return newTable(tb, (*snapshot).replicatorRows, n,
-		classicGauge("pulsar_replication_rate_in", "Messages per second from another cluster.", func(r *replicatorRow) float64 { return r.MsgRateIn }),
-		classicGauge("pulsar_replication_rate_out", "Messages per second to another cluster.", func(r *replicatorRow) float64 { return r.MsgRateOut }),
-		classicGauge("pulsar_replication_throughput_in", "Bytes per second from another cluster.", func(r *replicatorRow) float64 { return r.MsgThroughputIn }),
-		classicGauge("pulsar_replication_throughput_out", "Bytes per second to another cluster.", func(r *replicatorRow) float64 { return r.MsgThroughputOut }),
-		classicGauge("pulsar_replication_backlog", "Entries that another cluster has not confirmed.", func(r *replicatorRow) int64 { return r.ReplicationBacklog }),
+		classicGauge("pulsar_replication_rate_in", "Messages per second from another cluster.",
+			func(r *replicatorRow) float64 { return r.MsgRateIn }),
+		classicGauge("pulsar_replication_rate_out", "Messages per second to another cluster.",
+			func(r *replicatorRow) float64 { return r.MsgRateOut }),
+		classicGauge("pulsar_replication_throughput_in", "Bytes per second from another cluster.", func(r *replicatorRow) float64 {
+			return r.MsgThroughputIn
+		}),
+		classicGauge("pulsar_replication_throughput_out", "Bytes per second to another cluster.", func(r *replicatorRow) float64 {
+			return r.MsgThroughputOut
+		}),
+		classicGauge("pulsar_replication_backlog", "Entries that another cluster has not confirmed.", func(r *replicatorRow) int64 {
+			return r.ReplicationBacklog
+		}),
 		classicGauge("pulsar_replication_delay_in_seconds", "Age of the oldest of them.",
 			func(r *replicatorRow) int64 { return r.ReplicationDelayInSeconds }).By(series.Max),
 		classicGauge("pulsar_replication_rate_expired", "Entries per second that expire before they are replicated.",
 			func(r *replicatorRow) float64 { return r.MsgRateExpired }),
-		classicGauge("pulsar_replication_connected_count", "Replicators that are connected.", func(r *replicatorRow) int { return oneIf(r.Connected) }),
+		classicGauge("pulsar_replication_connected_count", "Replicators that are connected.", func(r *replicatorRow) int {
+			return oneIf(r.Connected)
+		}),
 		classicGauge("pulsar_replication_disconnected_count", "Replicators that are not, idle ones included.",
 			func(r *replicatorRow) int { return oneIf(r.Outbound && !r.Connected) }),
 	)

@@ -74,7 +74,8 @@ func TestMetrics(t *testing.T) {
 	p.Producer(brokertest.Name(1)+"-partition-3", 1, "")
 	p.Publish(1, 0, "x")
 	p.Publish(1, 1, "y")
-	labels := ` {pulsar_domain="persistent",pulsar_namespace="public/default",pulsar_partition_index="3",pulsar_tenant="public",pulsar_topic="` + brokertest.Name(1) + `"}`
+	labels := ` {pulsar_domain="persistent",pulsar_namespace="public/default",pulsar_partition_index="3",pulsar_tenant="public",pulsar_topic="` +
+		brokertest.Name(1) + `"}`
 	classic := ` {cluster="standalone",namespace="public/default",topic="` + brokertest.Name(1) + `-partition-3"}`
 	scrapeOf(t, tel).has(map[string]float64{
 		"pulsar_broker_topic_message_incoming_count_total" + labels: 2,

@@ -17,10 +17,12 @@ func topicTransactionColumns() []series.Column[topicRow] {
 	return []series.Column[topicRow]{
 		series.UpDown("geminga.broker.topic.transaction.open", "{transaction}", "Open transactions that have written to a topic.",
 			func(r *topicRow) int64 { return r.OngoingTxnCount }),
-		series.Counter("geminga.broker.topic.transaction.ended", "{transaction}", "Transactions that have written to a topic and ended.",
+		series.Counter("geminga.broker.topic.transaction.ended", "{transaction}",
+			"Transactions that have written to a topic and ended.",
 			func(r *topicRow) int64 { return r.CommittedTxnCount }).With("pulsar.transaction.status", "committed"),
 		series.Also("aborted", func(r *topicRow) int64 { return r.AbortedTxnCount }),
-		series.Gauge("geminga.broker.topic.transaction.age", "s", "Age of the open transaction that holds back a topic's readers; 0: none.",
+		series.Gauge("geminga.broker.topic.transaction.age", "s",
+			"Age of the open transaction that holds back a topic's readers; 0: none.",
 			func(r *topicRow) int64 {
 				if r.OldestTransaction == nil {
 					return 0

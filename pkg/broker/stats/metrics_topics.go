@@ -11,7 +11,8 @@ import (
 const trafficLimit = 20_000
 
 var accessModeNames = map[string]string{
-	"Shared": "shared", "Exclusive": "exclusive", "WaitForExclusive": "wait_for_exclusive", "ExclusiveWithFencing": "exclusive_with_fencing",
+	"Shared": "shared", "Exclusive": "exclusive", "WaitForExclusive": "wait_for_exclusive",
+	"ExclusiveWithFencing": "exclusive_with_fencing",
 }
 
 // topicTables are the metrics of topics and their clients, by Pulsar's names for OpenTelemetry.
@@ -20,7 +21,8 @@ func (tb *tableBuilder) topicTables() []table {
 	if !o.NoTopics && o.MaxSeries >= DefaultMaxSeries {
 		traffic.limit = max(trafficLimit, o.MaxSeries)
 	}
-	blocked := topicLabelling[blockedRow](tb).with(textLabel("pulsar.subscription.name", func(r *blockedRow) string { return r.name }))
+	blocked := topicLabelling[blockedRow](tb).with(textLabel("pulsar.subscription.name",
+		func(r *blockedRow) string { return r.name }))
 	blocked.always = []label[blockedRow]{textLabel("reason", func(r *blockedRow) string { return string(r.BlockedOn) })}
 	tables := []table{
 		newTable(tb, (*snapshot).topicRows, traffic, trafficColumns()...),
@@ -103,21 +105,24 @@ func storageColumns() []series.Column[topicRow] {
 			func(r *topicRow) int64 { return r.BacklogQuotaLimitSize }).By(series.Alone),
 		series.Gauge("pulsar.broker.topic.storage.backlog.quota.limit.time", "s", "Backlog quota by age; -1: none.",
 			func(r *topicRow) int64 { return r.BacklogQuotaLimitTime }).By(series.Alone),
-		series.Counter("pulsar.broker.topic.storage.backlog.quota.eviction.count", "{eviction}", "Times a backlog was cut to its quota of size or time.",
+		series.Counter("pulsar.broker.topic.storage.backlog.quota.eviction.count", "{eviction}",
+			"Times a backlog was cut to its quota of size or time.",
 			func(r *topicRow) int64 { return r.EvictionsBySize }).With("pulsar.backlog.quota.type", "size"),
 		series.Also("time", func(r *topicRow) int64 { return r.EvictionsByTime }),
 		series.Counter("pulsar.broker.topic.storage.entry.outgoing.count", "{entry}", "Entries written.",
 			func(r *topicRow) int64 { return r.Activity.Added.Count }),
 		series.Counter("pulsar.broker.topic.storage.entry.incoming.count", "{entry}", "Entries read, from the cache or the bookies.",
 			func(r *topicRow) int64 { return r.Activity.Read.Count }),
-		series.UpDown("pulsar.broker.topic.subscription.delayed.entry.count", "{entry}", "Entries that wait for their time of delivery.",
+		series.UpDown("pulsar.broker.topic.subscription.delayed.entry.count", "{entry}",
+			"Entries that wait for their time of delivery.",
 			func(r *topicRow) int { return r.MsgDelayed }),
 	}
 }
 
 func blockedColumns() []series.Column[blockedRow] {
 	return []series.Column[blockedRow]{
-		series.UpDown("geminga.broker.subscription.blocked", "{subscription}", "1 while a subscription has a backlog; reason is blockedOn of its stats.", one[blockedRow]),
+		series.UpDown("geminga.broker.subscription.blocked", "{subscription}",
+			"1 while a subscription has a backlog; reason is blockedOn of its stats.", one[blockedRow]),
 		series.UpDown("geminga.broker.subscription.backlog", "{entry}", "Entries in that backlog.",
 			func(r *blockedRow) int64 { return r.MsgBacklog }),
 		series.Gauge("geminga.broker.subscription.stalled", "s", "How long a subscription has had a backlog and no acknowledgement.",
@@ -135,9 +140,11 @@ func consumerColumns() []series.Column[consumerRow] {
 			func(r *consumerRow) int64 { return r.BytesOutCounter }),
 		series.Counter("pulsar.broker.consumer.message.ack.count", "{ack}", "Acknowledgements; a cumulative one counts once.",
 			func(r *consumerRow) int64 { return r.Acked }).To(series.OnlyOTLP),
-		series.Counter("pulsar.broker.consumer.message.redeliver.count", "{message}", "Messages delivered again on request; Shared and Key_Shared.",
+		series.Counter("pulsar.broker.consumer.message.redeliver.count", "{message}",
+			"Messages delivered again on request; Shared and Key_Shared.",
 			func(r *consumerRow) int64 { return r.Redelivered }),
-		series.UpDown("pulsar.broker.consumer.message.unack.count", "{message}", "Messages delivered and not acknowledged; Shared and Key_Shared.",
+		series.UpDown("pulsar.broker.consumer.message.unack.count", "{message}",
+			"Messages delivered and not acknowledged; Shared and Key_Shared.",
 			func(r *consumerRow) int64 { return r.UnackedMessages }),
 		series.UpDown("pulsar.broker.consumer.permit.count", "{permit}", "Messages that the consumer is ready to take.",
 			func(r *consumerRow) int64 { return r.AvailablePermits }),

@@ -58,7 +58,8 @@ func statsOf(g *brokertest.Stage, text string, o topicstats.Options) *topicstats
 	return st
 }
 
-// runWorkload stores 10 entries of one size, each in 7 ms. The subscription gets 8, and acknowledges the entries 0, 1, 3, 5 and 6.
+// runWorkload stores 10 entries of one size, each in 7 ms. The subscription gets 8, and acknowledges the entries 0, 1, 3, 5 and
+// 6.
 func runWorkload(g *brokertest.Stage) (c *brokertest.Peer, size float64) {
 	c = openConsumer(g, brokertest.Name(1), "s", 8)
 	g.Cluster.Delay(1, 7*time.Millisecond)
@@ -131,7 +132,8 @@ func TestRatesDoNotDependOnWhoAsks(t *testing.T) {
 		observed(t, func(*brokertest.Options) {}, func(g *brokertest.Stage, scrape func() scraped) {
 			for i := range uint64(100) {
 				g.Publish(1, i, "x")
-				if brokertest.Elapse(250 * time.Millisecond); (i+1)%every == 0 {
+				brokertest.Elapse(250 * time.Millisecond)
+				if (i+1)%every == 0 {
 					scrape().has(map[string]float64{"pulsar_in_messages_total": float64(i + 1)})
 					statsOf(g, brokertest.Name(1), topicstats.Options{})
 				}
@@ -225,7 +227,9 @@ func TestScrapeDoesNotWaitForAStuckTopic(t *testing.T) {
 
 func TestThrottlesShow(t *testing.T) {
 	const now, limited = "geminga_broker_connection_throttled", "pulsar_broker_connection_rate_limit_count_total"
-	observed(t, func(o *brokertest.Options) { o.Topic.Subscriptions.DispatchRatePerSubscription.Messages = 1 }, func(g *brokertest.Stage, scrape func() scraped) {
+	observed(t, func(o *brokertest.Options) {
+		o.Topic.Subscriptions.DispatchRatePerSubscription.Messages = 1
+	}, func(g *brokertest.Stage, scrape func() scraped) {
 		openConsumer(g, brokertest.Name(1), "s", 1000)
 		g.Broker.Change(func(o *broker.Options) { o.Admission.TopicRate = serving.Rate{Messages: 1} })
 		synctest.Wait()
@@ -234,7 +238,8 @@ func TestThrottlesShow(t *testing.T) {
 		scrape().has(map[string]float64{
 			now + " topicPublishRate": 1, "pulsar_broker_throttled_connections": 1, "pulsar_publish_rate_limit_times": 1,
 			limited + ` "throttled"`: 1, limited + ` "unthrottled"`: 0,
-			`pulsar_subscription_dispatch_throttled_msg_events reason="subscription"`: 1, "pulsar_subscription_dispatch_throttled_bytes_events": 0,
+			`pulsar_subscription_dispatch_throttled_msg_events reason="subscription"`: 1,
+			"pulsar_subscription_dispatch_throttled_bytes_events":                     0,
 		})
 		g.OnLoop(func() { g.Link.IO.Close(lifecycle.ErrShuttingDown) })
 		brokertest.Elapse(time.Minute)
@@ -261,8 +266,9 @@ func TestMetricsOfSchemasSearchesAndDrops(t *testing.T) {
 		scrape().has(map[string]float64{
 			checks + ` "compatible" public/default`: 1, checks + ` "incompatible"`: 1,
 			`pulsar_broker_request_schema_registry_duration_seconds_count "put" "success"`: 1,
-			"pulsar_broker_message_find_duration_seconds_count":                            1, "pulsar_broker_message_find_entry_read_count_total": 1,
-			"pulsar_subscription_msg_drop_rate non-persistent": 0.3,
+			"pulsar_broker_message_find_duration_seconds_count":                            1,
+			"pulsar_broker_message_find_entry_read_count_total":                            1,
+			"pulsar_subscription_msg_drop_rate non-persistent":                             0.3,
 		})
 	})
 }

@@ -19,7 +19,10 @@ type MetricSet struct {
 func (st *Stats) MetricSets() (sets []MetricSet) {
 	var families []series.Family
 	st.withSnapshot(func(r *snapshot) {
-		for _, t := range []table{st.builder.classicCacheTable(), st.builder.classicConnectionTable(), st.builder.namespaceTable(), st.builder.classicLedgerTable()} {
+		for _, t := range []table{
+			st.builder.classicCacheTable(), st.builder.classicConnectionTable(), st.builder.namespaceTable(),
+			st.builder.classicLedgerTable(),
+		} {
 			families = append(families, t(r)...)
 		}
 	})

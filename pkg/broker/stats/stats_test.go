@@ -30,19 +30,25 @@ func TestStatsOfAKnownWorkload(t *testing.T) {
 		st := statsOf(g, brokertest.Name(1), topicstats.Options{})
 		s := st.Subscriptions["s"]
 		figuresOf(g, map[string][2]any{
-			"owner": {st.OwnerBroker, "me:8080"}, "created": {st.TopicCreationTimeStamp, began}, "published": {st.LastPublishTimeStamp, began + 70},
-			"storage": {st.StorageSize, 10 * size}, "backlog": {st.BacklogSize, 8 * size}, "its backlog": {s.BacklogSize, 8 * size},
+			"owner": {st.OwnerBroker, "me:8080"}, "created": {st.TopicCreationTimeStamp, began},
+			"published": {st.LastPublishTimeStamp, began + 70},
+			"storage":   {st.StorageSize, 10 * size}, "backlog": {st.BacklogSize, 8 * size}, "its backlog": {s.BacklogSize, 8 * size},
 			"age": {st.OldestBacklogMessageAgeSeconds, time.Now().Unix()}, "oldest": {st.OldestBacklogMessageSubscriptionName, "s"},
-			"ranges": {st.NonContiguousDeletedMessagesRanges, 2}, "their size": {s.NonContiguousDeletedMessagesRangesSerializedSize > 0, true},
+			"ranges": {st.NonContiguousDeletedMessagesRanges, 2}, "their size": {
+				s.NonContiguousDeletedMessagesRangesSerializedSize > 0, true,
+			},
 			"acked": {s.LastAckedTimestamp, began + 70}, "marked": {s.LastMarkDeleteAdvancedTimestamp, began + 70},
 			"first sent": {s.Consumers[0].FirstMessagesSentTimestamp, began + 7}, "last sent": {s.LastConsumedTimestamp, began + 56},
 			"earliest": {s.EarliestMsgPublishTimeInBacklog, 0}, "quota": {st.BacklogQuotaLimitSize, -1},
 		})
-		st = statsOf(g, brokertest.Name(1), topicstats.Options{NoPublishers: true, NoConsumers: true, NoBacklogSize: true, EarliestTime: true})
+		st = statsOf(g, brokertest.Name(1), topicstats.Options{
+			NoPublishers: true, NoConsumers: true, NoBacklogSize: true, EarliestTime: true,
+		})
 		s = st.Subscriptions["s"]
 		figuresOf(g, map[string][2]any{
 			"clients": {len(st.Publishers) + len(s.Consumers), 0}, "unacked": {s.UnackedMessages, 3},
-			"backlog": {st.BacklogSize, 8 * size}, "its backlog": {s.BacklogSize, -1}, "earliest": {st.EarliestMsgPublishTimeInBacklogs, 1},
+			"backlog": {st.BacklogSize, 8 * size}, "its backlog": {s.BacklogSize, -1},
+			"earliest": {st.EarliestMsgPublishTimeInBacklogs, 1},
 		})
 
 		d := g.Broker.Services()
@@ -57,10 +63,14 @@ func TestStatsOfAKnownWorkload(t *testing.T) {
 		})
 
 		c.Send(&pulsarpb.BaseCommand{
-			Type: pulsarpb.BaseCommand_UNSUBSCRIBE.Enum(), Unsubscribe: &pulsarpb.CommandUnsubscribe{ConsumerId: new(uint64(7)), RequestId: c.Id()},
+			Type: pulsarpb.BaseCommand_UNSUBSCRIBE.Enum(), Unsubscribe: &pulsarpb.CommandUnsubscribe{
+				ConsumerId: new(uint64(7)), RequestId: c.Id(),
+			},
 		})
 		c.Expect(pulsarpb.BaseCommand_SUCCESS)
-		figuresOf(g, map[string][2]any{"delivered, without the subscription": {statsOf(g, brokertest.Name(1), topicstats.Options{}).MsgOutCounter, 8}})
+		figuresOf(g, map[string][2]any{
+			"delivered, without the subscription": {statsOf(g, brokertest.Name(1), topicstats.Options{}).MsgOutCounter, 8},
+		})
 	})
 }
 
@@ -71,10 +81,14 @@ func TestStatsWhileBookiesDoNotAnswer(t *testing.T) {
 		g.Join()
 		g.Cluster.Hold(1)
 		st := statsOf(g, brokertest.Name(1), topicstats.Options{})
-		figuresOf(g, map[string][2]any{"backlog": {st.MsgBacklog, 5}, "published": {st.LastPublishTimeStamp, 0}, "age": {st.OldestBacklogMessageAgeSeconds, -1}})
+		figuresOf(g, map[string][2]any{
+			"backlog": {st.MsgBacklog, 5}, "published": {st.LastPublishTimeStamp, 0}, "age": {st.OldestBacklogMessageAgeSeconds, -1},
+		})
 		g.Cluster.Release(1)
 		synctest.Wait()
-		figuresOf(g, map[string][2]any{"published, by the stored entry": {statsOf(g, brokertest.Name(1), topicstats.Options{}).LastPublishTimeStamp, 1}})
+		figuresOf(g, map[string][2]any{
+			"published, by the stored entry": {statsOf(g, brokertest.Name(1), topicstats.Options{}).LastPublishTimeStamp, 1},
+		})
 	})
 }
 
@@ -115,8 +129,9 @@ func TestCompactionShows(t *testing.T) {
 		brokertest.Steps(g.T, g.Broker.Services().Topics.Compact(g.T.Context(), brokertest.Parse(g.T, brokertest.Name(1))), nil)
 		brokertest.Elapse(3 * time.Second)
 		scrape().has(map[string]float64{
-			prefix + `operation_count_total "success"`: 1, prefix + "removed_message_count_total": 3, "pulsar_compaction_compacted_entries_count": 2,
-			prefix + "incoming_size_bytes_total": 5 * size, prefix + "outgoing_size_bytes_total": 2 * size,
+			prefix + `operation_count_total "success"`: 1, prefix + "removed_message_count_total": 3,
+			"pulsar_compaction_compacted_entries_count": 2,
+			prefix + "incoming_size_bytes_total":        5 * size, prefix + "outgoing_size_bytes_total": 2 * size,
 		})
 	})
 }
@@ -125,7 +140,8 @@ func TestProducersInOneBatchCountApart(t *testing.T) {
 	observed(t, func(o *brokertest.Options) { o.Metrics.Producers = true }, func(g *brokertest.Stage, scrape func() scraped) {
 		g.Producer(brokertest.Name(1), 2, "")
 		go g.Read(g.Conn)
-		g.Push(slices.Concat(brokertest.SendFrame(g.T, 1, 0, "x"), brokertest.SendFrame(g.T, 1, 1, "x"), brokertest.BatchFrame(g.T, 2, 0, 10), brokertest.SendFrame(g.T, 1, 2, "x")))
+		g.Push(slices.Concat(brokertest.SendFrame(g.T, 1, 0, "x"), brokertest.SendFrame(g.T, 1, 1, "x"),
+			brokertest.BatchFrame(g.T, 2, 0, 10), brokertest.SendFrame(g.T, 1, 2, "x")))
 		const in = "pulsar_broker_producer_message_incoming_count_total"
 		scrape().has(map[string]float64{in + ` id="1"`: 3, in + ` id="2"`: 10, "pulsar_broker_publish_latency_count": 4})
 	})

@@ -63,7 +63,8 @@ func (st *Stats) TopicSummaries(ctx context.Context) (TopicSummaries, error) {
 	}
 	all := TopicSummaries{}
 	for i, lt := range loaded {
-		submap(submap(submap(all, lt.Name.NamespaceName().String()), path.Base(lt.Bundle.FullName())), lt.Name.Domain)[lt.FullName] = summaries[i]
+		submap(submap(submap(all, lt.Name.NamespaceName().String()), path.Base(lt.Bundle.FullName())),
+			lt.Name.Domain)[lt.FullName] = summaries[i]
 	}
 	return all, nil
 }
@@ -86,7 +87,8 @@ func summarize(st *topicstats.Topic) *TopicSummary {
 	for name, s := range st.Subscriptions {
 		t.Subscriptions[name] = &SubscriptionSummary{
 			Type: s.Type, MsgBacklog: s.MsgBacklog, BlockedOn: s.BlockedOn, MsgRateOut: s.MsgRateOut, MsgThroughputOut: s.MsgThroughputOut,
-			MessageAckRate: s.MessageAckRate, MsgRateRedeliver: s.MsgRateRedeliver, MsgRateExpired: s.MsgRateExpired, MsgDropRate: s.MsgDropRate,
+			MessageAckRate: s.MessageAckRate, MsgRateRedeliver: s.MsgRateRedeliver, MsgRateExpired: s.MsgRateExpired,
+			MsgDropRate:     s.MsgDropRate,
 			UnackedMessages: s.UnackedMessages, BlockedOnUnacked: s.BlockedSubscriptionOnUnackedMsgs,
 			SinceFirstUnacked: s.Cursor.SinceMark, Ranges: s.Cursor.Ranges, Consumers: s.Consumers,
 		}

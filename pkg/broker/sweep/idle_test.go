@@ -16,10 +16,13 @@ func abandon(g *brokertest.Stage, n int) {
 	g.Lookup(brokertest.Name(n))
 	g.Producer(brokertest.Name(n), uint64(n), "")
 	name := brokertest.Parse(g.T, brokertest.Name(n))
-	brokertest.Steps(g.T, g.Broker.Services().Subscriptions.CreateSubscription(g.T.Context(), name, "s", serving.MessageID{Ledger: -1, Entry: -1}, nil), nil)
+	brokertest.Steps(g.T, g.Broker.Services().Subscriptions.CreateSubscription(g.T.Context(), name, "s",
+		serving.MessageID{Ledger: -1, Entry: -1}, nil), nil)
 	g.Publish(uint64(n), 0, "message")
 	g.Succeeds(&pulsarpb.BaseCommand{
-		Type: pulsarpb.BaseCommand_CLOSE_PRODUCER.Enum(), CloseProducer: &pulsarpb.CommandCloseProducer{ProducerId: new(uint64(n)), RequestId: g.Id()},
+		Type: pulsarpb.BaseCommand_CLOSE_PRODUCER.Enum(), CloseProducer: &pulsarpb.CommandCloseProducer{
+			ProducerId: new(uint64(n)), RequestId: g.Id(),
+		},
 	})
 }
 
@@ -35,12 +38,14 @@ func TestIdleTopicsBeyondTheLimitClose(t *testing.T) {
 			abandon(g, n)
 			wait(g, time.Minute)
 		}
-		if open, want := g.Broker.Topics.Names(), []string{brokertest.Name(1), brokertest.Name(4), brokertest.Name(5)}; !slices.Equal(open, want) {
+		open, want := g.Broker.Topics.Names(), []string{brokertest.Name(1), brokertest.Name(4), brokertest.Name(5)}
+		if !slices.Equal(open, want) {
 			t.Errorf("open are %v, want %v", open, want)
 		}
 		wait(g, time.Hour)
 		s := topic.DecodeSummary(g.Cluster.Item(topic.Key(brokertest.Parse(t, brokertest.Name(2)))).Value)
-		if visits := g.Broker.Sweeper.Visits.Load(); visits != 0 || s == nil || s.Subscriptions["s"].Backlog != 1 || len(g.Broker.Sweeper.Closed()) != 2 {
+		visits := g.Broker.Sweeper.Visits.Load()
+		if visits != 0 || s == nil || s.Subscriptions["s"].Backlog != 1 || len(g.Broker.Sweeper.Closed()) != 2 {
 			t.Errorf("%d visits, summary %+v", visits, s)
 		}
 		g.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(2), Name: "s", Id: 7})
@@ -59,7 +64,8 @@ func TestIdleTopicsStayOpen(t *testing.T) {
 		brokertest.OnStage(t, sweeping(set), func(g *brokertest.Stage) {
 			abandon(g, 2)
 			abandon(g, 3)
-			if wait(g, time.Hour); len(g.Broker.Topics.Names()) != 3 {
+			wait(g, time.Hour)
+			if len(g.Broker.Topics.Names()) != 3 {
 				t.Errorf("%s: open are %v", why, g.Broker.Topics.Names())
 			}
 		})

@@ -73,8 +73,13 @@ type ClosedTopic struct {
 }
 
 // New returns a sweeper that knows no topics. It needs the topics to call note when they close.
-func New(log *slog.Logger, meta *metastore.Store, records *catalog.Catalog, owners *ownership.Owners, topics *serving.Registry) *Sweeper {
-	w := &Sweeper{log: log, life: meta.Life, meta: meta, catalog: records, owners: owners, topics: topics, listed: map[*ownership.Bundle]time.Time{}}
+func New(
+	log *slog.Logger, meta *metastore.Store, records *catalog.Catalog, owners *ownership.Owners, topics *serving.Registry,
+) *Sweeper {
+	w := &Sweeper{
+		log: log, life: meta.Life, meta: meta, catalog: records, owners: owners, topics: topics,
+		listed: map[*ownership.Bundle]time.Time{},
+	}
 	w.mu.topics = map[string]*ClosedTopic{}
 	return w
 }
@@ -173,7 +178,9 @@ func (w *Sweeper) takeFreeBundles(ctx context.Context) error {
 // takeUsed takes the bundles that have topics, and removes them from free.
 func (w *Sweeper) takeUsed(ctx context.Context, ns naming.NamespaceName, free map[catalog.Range]metadata.Item) error {
 	var hashes []uint32
-	err := w.catalog.Lists.StoredTopics(ctx, ns, func(name naming.TopicName, _ []byte) { hashes = append(hashes, catalog.TopicHash(name.String())) })
+	err := w.catalog.Lists.StoredTopics(ctx, ns, func(name naming.TopicName, _ []byte) {
+		hashes = append(hashes, catalog.TopicHash(name.String()))
+	})
 	slices.Sort(hashes)
 	for r := range free {
 		if i, _ := slices.BinarySearch(hashes, r.Low); i < len(hashes) && (hashes[i] < r.High || r.High == math.MaxUint32) {
@@ -225,7 +232,9 @@ func (w *Sweeper) listNewBundles(ctx context.Context) (err error) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	maps.DeleteFunc(w.mu.topics, func(_ string, t *ClosedTopic) bool { return t.deleted || !mine[t.Bundle] && t.noted.Before(began) })
+	maps.DeleteFunc(w.mu.topics, func(_ string, t *ClosedTopic) bool {
+		return t.deleted || !mine[t.Bundle] && t.noted.Before(began)
+	})
 	return err
 }
 

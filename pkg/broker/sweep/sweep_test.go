@@ -25,7 +25,8 @@ func sweeping(set func(*brokertest.Options)) func(*brokertest.Options) {
 // leave stores three messages, for a subscription if it has a name, and leaves the topic closed and its bundle free.
 func leave(g *brokertest.Stage, subscription string) {
 	if subscription != "" {
-		brokertest.Steps(g.T, g.Broker.Services().Subscriptions.CreateSubscription(g.T.Context(), brokertest.Parse(g.T, brokertest.Name(1)), subscription, serving.MessageID{Ledger: -1, Entry: -1}, nil), nil)
+		brokertest.Steps(g.T, g.Broker.Services().Subscriptions.CreateSubscription(g.T.Context(),
+			brokertest.Parse(g.T, brokertest.Name(1)), subscription, serving.MessageID{Ledger: -1, Entry: -1}, nil), nil)
 	}
 	for i := range uint64(3) {
 		g.Publish(1, i, "message")
@@ -61,13 +62,29 @@ func TestSweep(t *testing.T) {
 		set          func(*brokertest.Options)
 		acted        func(*topic.Summary) bool
 	}{
-		"TTL": {"s", func(o *brokertest.Options) { o.Topic.Backlog.TTL = period }, func(s *topic.Summary) bool { return noBacklog(s) && s.Bytes == 0 }},
+		"TTL": {
+			"s", func(o *brokertest.Options) {
+				o.Topic.Backlog.TTL = period
+			}, func(s *topic.Summary) bool { return noBacklog(s) && s.Bytes == 0 },
+		},
 		"age quota": {"s", func(o *brokertest.Options) {
 			o.Topic.Backlog.AgeQuota = topic.Quota{Limit: int64(period.Seconds()), Action: topic.EvictBacklog}
 		}, noBacklog},
-		"retention": {"", func(o *brokertest.Options) { o.Ledger.RetentionTime, o.Ledger.RetentionBytes = period, -1 }, func(s *topic.Summary) bool { return s.Bytes == 0 }},
-		"expiry":    {"s", func(o *brokertest.Options) { o.Topic.Backlog.SubscriptionExpiration = period }, func(s *topic.Summary) bool { return len(s.Subscriptions) == 0 }},
-		"inactive":  {"", func(o *brokertest.Options) { o.Rules.DeleteInactive, o.Rules.InactiveAfter = true, period }, func(s *topic.Summary) bool { return s == nil }},
+		"retention": {
+			"", func(o *brokertest.Options) {
+				o.Ledger.RetentionTime, o.Ledger.RetentionBytes = period, -1
+			}, func(s *topic.Summary) bool { return s.Bytes == 0 },
+		},
+		"expiry": {
+			"s", func(o *brokertest.Options) {
+				o.Topic.Backlog.SubscriptionExpiration = period
+			}, func(s *topic.Summary) bool { return len(s.Subscriptions) == 0 },
+		},
+		"inactive": {
+			"", func(o *brokertest.Options) {
+				o.Rules.DeleteInactive, o.Rules.InactiveAfter = true, period
+			}, func(s *topic.Summary) bool { return s == nil },
+		},
 	} {
 		t.Run(what, func(t *testing.T) {
 			brokertest.OnStage(t, sweeping(c.set), func(g *brokertest.Stage) {
@@ -76,7 +93,8 @@ func TestSweep(t *testing.T) {
 					brokertest.Elapse(time.Hour + time.Second)
 					_, err := g.Broker.Services().Topics.TopicStats(g.T.Context(), brokertest.Parse(t, brokertest.Name(1)))
 					brokertest.Steps(t, err, nil)
-					if moveAway(g); c.acted(summaryOf(g)) {
+					moveAway(g)
+					if c.acted(summaryOf(g)) {
 						t.Fatal("acted before its time")
 					}
 				}
@@ -107,14 +125,17 @@ func TestSweepLeavesTopicsAlone(t *testing.T) {
 		if visits := g.Broker.Sweeper.Visits.Load(); visits != 1 || backlog() != 3 || len(g.Broker.Topics.Names()) != 0 {
 			t.Errorf("%d visits, a backlog of %d, open are %v", visits, backlog(), g.Broker.Topics.Names())
 		}
-		brokertest.Steps(t, g.Broker.Services().Policies.EditTopicPolicies(g.T.Context(), brokertest.Parse(t, brokertest.Name(1)), func(p *policy.Policies) {
-			p.BacklogQuotas = map[string]*policy.BacklogQuota{policy.QuotaOfSize: {Bytes: 50, Action: policy.EvictBacklog}}
-		}), nil)
-		if brokertest.Elapse(2 * time.Minute); backlog() != 1 {
+		brokertest.Steps(t, g.Broker.Services().Policies.EditTopicPolicies(g.T.Context(), brokertest.Parse(t, brokertest.Name(1)),
+			func(p *policy.Policies) {
+				p.BacklogQuotas = map[string]*policy.BacklogQuota{policy.QuotaOfSize: {Bytes: 50, Action: policy.EvictBacklog}}
+			}), nil)
+		brokertest.Elapse(2 * time.Minute)
+		if backlog() != 1 {
 			t.Errorf("a backlog of %d is left by a quota for one message", backlog())
 		}
 		brokertest.Steps(t, g.Broker.Services().Topics.DeleteTopic(g.T.Context(), brokertest.Parse(t, brokertest.Name(1)), true), nil)
-		if brokertest.Elapse(day); backlog() != 0 {
+		brokertest.Elapse(day)
+		if backlog() != 0 {
 			t.Errorf("a deleted topic has a backlog of %d", backlog())
 		}
 		brokertest.NothingLeft(t, g.Cluster)
@@ -122,12 +143,14 @@ func TestSweepLeavesTopicsAlone(t *testing.T) {
 }
 
 func TestSweepCanBeOff(t *testing.T) {
-	brokertest.OnStage(t, sweeping(func(o *brokertest.Options) { o.Rules.SweepInterval, o.Rules.DeleteInactive = 0, true }), func(g *brokertest.Stage) {
-		leave(g, "")
-		if brokertest.Elapse(day); summaryOf(g) == nil {
-			t.Error("the topic is deleted")
-		}
-	})
+	brokertest.OnStage(t, sweeping(func(o *brokertest.Options) { o.Rules.SweepInterval, o.Rules.DeleteInactive = 0, true }),
+		func(g *brokertest.Stage) {
+			leave(g, "")
+			brokertest.Elapse(day)
+			if summaryOf(g) == nil {
+				t.Error("the topic is deleted")
+			}
+		})
 }
 
 // A client that comes at any moment of a visit is served at its first try.
@@ -150,7 +173,8 @@ func TestClientComesDuringVisit(t *testing.T) {
 func TestTimeCompactsAClosedTopic(t *testing.T) {
 	brokertest.OnStage(t, sweeping(func(o *brokertest.Options) { o.Compaction.Check = time.Hour }), func(g *brokertest.Stage) {
 		edit := func(change func(*policy.Policies)) {
-			brokertest.Steps(t, g.Broker.Services().Policies.EditTopicPolicies(g.T.Context(), brokertest.Parse(t, brokertest.Name(1)), change), nil)
+			brokertest.Steps(t,
+				g.Broker.Services().Policies.EditTopicPolicies(g.T.Context(), brokertest.Parse(t, brokertest.Name(1)), change), nil)
 		}
 		edit(func(p *policy.Policies) {
 			p.CompactionThreshold, p.Retention = new(int64(1<<30)), &policy.Retention{Minutes: 30 * 60, MB: -1}
@@ -159,7 +183,8 @@ func TestTimeCompactsAClosedTopic(t *testing.T) {
 		leave(g, "")
 		after := func(d time.Duration, compacted bool) {
 			t.Helper()
-			if brokertest.Elapse(d + time.Second); summaryOf(g).Compacted != compacted {
+			brokertest.Elapse(d + time.Second)
+			if summaryOf(g).Compacted != compacted {
 				t.Fatalf("after %v more: %+v", d, summaryOf(g))
 			}
 		}

@@ -19,8 +19,8 @@ import (
 
 // CallsPath is where brokers post batches of calls to each other.
 //
-// The body is a JSON list of calls, each in base64, because names need not be UTF-8. The answers come in any order, each as soon as
-// it is known, so that a topic which is slow delays no other: its length as a uvarint, then its fields.
+// The body is a JSON list of calls, each in base64, because names need not be UTF-8. The answers come in any order, each as soon
+// as it is known, so that a topic which is slow delays no other: its length as a uvarint, then its fields.
 const CallsPath = "/admin/geminga/v1/transactions/calls"
 
 const (
@@ -108,7 +108,8 @@ func readReply(from *bufio.Reader) (r reply, _ error) {
 		return r, err
 	}
 	f := recordcodec.Reader(b)
-	if r.fields(&f); f.Bad() {
+	r.fields(&f)
+	if f.Bad() {
 		return r, ErrBadCall
 	}
 	return r, nil
@@ -189,7 +190,8 @@ func readCalls(body io.Reader) ([]call, error) {
 	calls := make([]call, len(encoded))
 	for i, b := range encoded {
 		f, c := recordcodec.Reader(b), &calls[i]
-		if c.fields(&f); f.Bad() || c.kind < verifyCall || c.kind > abortCall {
+		c.fields(&f)
+		if f.Bad() || c.kind < verifyCall || c.kind > abortCall {
 			return nil, fmt.Errorf("%w: call %d", ErrBadCall, i)
 		}
 	}

@@ -1,7 +1,8 @@
 // Package transactions is the transaction coordinator, for Pulsar's clients and for Kafka's. What a transaction does inside a
 // topic or a subscription is in package topic.
 //
-// There are 16 coordinators. Package txnstate has their rules, and package statelog spreads them over the brokers and stores them.
+// There are 16 coordinators. Package txnstate has their rules, and package statelog spreads them over the brokers and stores
+// them.
 //
 //	client ── begin, add, end ──▶ coordinator ── the decision is on a quorum ──▶ end, repeated until it succeeds ─┐
 //	   │                              ▲                                                                           │

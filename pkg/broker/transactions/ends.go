@@ -44,7 +44,8 @@ func (s *Service) endAll(p *partition, t *txnstate.Transaction) {
 		p.Machine.finish(now, t.Serial)
 	})
 	if t.Cause == txnstate.ByTimeout && len(t.Members) > 0 && p.Context().Err() == nil {
-		p.Logger.Info("transaction aborted by its timeout", "transaction", idOf(p, t), "role", t.Owner, "transactionalId", t.TransactionalID)
+		p.Logger.Info("transaction aborted by its timeout", "transaction", idOf(p, t), "role", t.Owner,
+			"transactionalId", t.TransactionalID)
 	}
 }
 
@@ -64,7 +65,8 @@ func (s *Service) end(p *partition, t *txnstate.Transaction, to txnstate.Partici
 		if err == nil || !jobs.Receive(ctx, time.After(pause)) {
 			return
 		}
-		if s.meters.retries.Add(1); time.Since(warned) > warnAfter {
+		s.meters.retries.Add(1)
+		if time.Since(warned) > warnAfter {
 			warned = time.Now()
 			p.Logger.Warn("a transaction cannot end yet", "transaction", c.id, "topic", to.Topic, "name", to.Name, "error", err)
 		}

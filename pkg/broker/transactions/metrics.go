@@ -45,7 +45,8 @@ func (m *meters) setUp(s *Service, provider metric.MeterProvider) error {
 		return keep(meter.Int64ObservableGauge("geminga.transaction."+name, metric.WithUnit(unit), metric.WithDescription(help)))
 	}
 	committed := counter("committed", "{transaction}", "Transactions that this broker's coordinators have committed.")
-	aborted := counter("aborted", "{transaction}", "Transactions that they have aborted, by cause: client, timeout, fenced or admin.")
+	aborted := counter("aborted", "{transaction}",
+		"Transactions that they have aborted, by cause: client, timeout, fenced or admin.")
 	retries := counter("end.retries", "{call}", "Ends that a participant did not take at once.")
 	coordinators := gauge("coordinators", "{coordinator}", "Transaction coordinators that are loaded on this broker.")
 	open := gauge("open", "{transaction}", "Their open transactions.")
@@ -53,13 +54,15 @@ func (m *meters) setUp(s *Service, provider metric.MeterProvider) error {
 	oldest := gauge("oldest.age", "s", "Age of their oldest transaction that is open or ending; readers of its topics wait for it.")
 	producers := gauge("transactional_ids", "{id}", "Transactional ids of Kafka's producers that they keep.")
 	var err error
-	m.endTime, err = meter.Float64Histogram("geminga.transaction.end.duration", metric.WithUnit("s"), metric.WithExplicitBucketBoundaries(series.LatencyBounds()...),
+	m.endTime, err = meter.Float64Histogram("geminga.transaction.end.duration", metric.WithUnit("s"),
+		metric.WithExplicitBucketBoundaries(series.LatencyBounds()...),
 		metric.WithDescription("Time from the stored decision until all participants have ended a transaction."))
 	_, registered := meter.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
 		o.ObserveInt64(committed, m.committed.Load())
 		o.ObserveInt64(retries, m.retries.Load())
 		for cause := range m.aborted {
-			o.ObserveInt64(aborted, m.aborted[cause].Load(), metric.WithAttributes(attribute.String("cause", txnstate.Cause(cause).String())))
+			o.ObserveInt64(aborted, m.aborted[cause].Load(),
+				metric.WithAttributes(attribute.String("cause", txnstate.Cause(cause).String())))
 		}
 		sum := s.sumOfLoaded(ctx)
 		o.ObserveInt64(coordinators, sum.coordinators)

@@ -101,7 +101,8 @@ func (ps *peers) send(ctx context.Context, url string, c *call) (txn.Answer, err
 		q = &queue{}
 		ps.mu.queues[url] = q
 	}
-	if q.waiting = append(q.waiting, out); q.senders < batchesInFlight {
+	q.waiting = append(q.waiting, out)
+	if q.senders < batchesInFlight {
 		q.senders++
 		go ps.drain(url, q)
 	}
@@ -139,8 +140,10 @@ func (ps *peers) take(url string, q *queue) []*outgoing {
 		size += len(q.waiting[n].encoded) + 4
 	}
 	batch := q.waiting[:n:n]
-	if q.waiting = q.waiting[n:]; n == 0 {
-		if q.senders--; q.senders == 0 {
+	q.waiting = q.waiting[n:]
+	if n == 0 {
+		q.senders--
+		if q.senders == 0 {
 			delete(ps.mu.queues, url)
 		}
 	}

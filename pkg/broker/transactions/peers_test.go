@@ -30,7 +30,10 @@ func peerWith(t *testing.T, end GroupEnder) (send func(group string, e txn.End) 
 	ps := &peers{life: t.Context(), client: server.Client()}
 	ps.mu.queues = map[string]*queue{}
 	return func(group string, e txn.End) error {
-		c := &call{kind: endCall, participant: txnstate.Participant{Kind: txnstate.Group, Name: group}, id: e.ID, producer: e.Producer, commit: e.Commit}
+		c := &call{
+			kind: endCall, participant: txnstate.Participant{Kind: txnstate.Group, Name: group}, id: e.ID,
+			producer: e.Producer, commit: e.Commit,
+		}
 		_, err := ps.send(t.Context(), server.URL, c)
 		return err
 	}, requests
@@ -57,7 +60,8 @@ func TestEachCallGetsItsOwnAnswer(t *testing.T) {
 			}
 		})
 	}
-	if all.Wait(); requests.Load() >= calls {
+	all.Wait()
+	if requests.Load() >= calls {
 		t.Error("no two calls have shared a request")
 	}
 }

@@ -22,7 +22,9 @@ var ErrNoCoordinator = errors.New("transaction coordinators have the numbers 0 t
 // Caller returns who a client is to a coordinator. Behind a proxy that is the proxy's client.
 func (s *Service) Caller(id auth.Identity) txnstate.Caller {
 	a := s.env.Catalog.Authorizer
-	who := txnstate.Caller{Role: id.Role, Superuser: !a.Authorizes() || a.AuthorizeByWatch(id, authz.Request{Need: authz.Superuser}) == nil}
+	who := txnstate.Caller{
+		Role: id.Role, Superuser: !a.Authorizes() || a.AuthorizeByWatch(id, authz.Request{Need: authz.Superuser}) == nil,
+	}
 	if id.Original != "" {
 		who.Role = id.Original
 	}
@@ -136,8 +138,11 @@ func (s *Service) untilFinished(ctx context.Context, id txn.ID, decide func(*mac
 	return err
 }
 
-// ofProducer runs a request of Kafka's. One that meets the end of the last transaction waits for it, which spares the client a backoff.
-func ofProducer[T any](ctx context.Context, s *Service, transactionalID string, do func(*machine, time.Time) (T, error)) (T, error) {
+// ofProducer runs a request of Kafka's. One that meets the end of the last transaction waits for it, which spares the client a
+// backoff.
+func ofProducer[T any](
+	ctx context.Context, s *Service, transactionalID string, do func(*machine, time.Time) (T, error),
+) (T, error) {
 	return request[T]{coordinator: uint64(CoordinatorOf(transactionalID)), do: do, waitFor: lastOf(transactionalID, 0)}.run(ctx, s)
 }
 
@@ -152,16 +157,21 @@ func lastOf(transactionalID string, producerID int64) func(*machine, error) uint
 
 // Init gives a Kafka producer its id and epoch, once its predecessor's transaction has finished.
 func (s *Service) Init(ctx context.Context, from txnstate.Session, timeout time.Duration) (txnstate.Producer, error) {
-	return ofProducer(ctx, s, from.TransactionalID, func(m *machine, now time.Time) (txnstate.Producer, error) { return m.Init(now, from, timeout) })
+	return ofProducer(ctx, s, from.TransactionalID, func(m *machine, now time.Time) (txnstate.Producer, error) {
+		return m.Init(now, from, timeout)
+	})
 }
 
 // Extend gives a Kafka producer's transaction further participants.
 func (s *Service) Extend(ctx context.Context, from txnstate.Session, members []txnstate.Member) error {
-	_, err := ofProducer(ctx, s, from.TransactionalID, func(m *machine, now time.Time) (nothing, error) { return nothing{}, m.Extend(now, from, members) })
+	_, err := ofProducer(ctx, s, from.TransactionalID, func(m *machine, now time.Time) (nothing, error) {
+		return nothing{}, m.Extend(now, from, members)
+	})
 	return err
 }
 
-// EndProducer decides a Kafka producer's transaction, and returns the producer of the next one. It does not wait for the participants.
+// EndProducer decides a Kafka producer's transaction, and returns the producer of the next one. It does not wait for the
+// participants.
 func (s *Service) EndProducer(ctx context.Context, from txnstate.Session, commit, newEpoch bool) (txnstate.Producer, error) {
 	return ofProducer(ctx, s, from.TransactionalID, func(m *machine, now time.Time) (txnstate.Producer, error) {
 		if newEpoch {
@@ -173,7 +183,10 @@ func (s *Service) EndProducer(ctx context.Context, from txnstate.Session, commit
 
 // AbortProducer aborts a Kafka producer's open transaction for an administrator, on whatever broker its coordinator is.
 func (s *Service) AbortProducer(ctx context.Context, p txnstate.Producer) error {
-	switch a, err := s.route(ctx, TopicOf(p.Coordinator()), &call{kind: abortCall, producer: txn.Producer{Kafka: true, ID: p.ID, Epoch: p.Epoch}}); {
+	a, err := s.route(ctx, TopicOf(p.Coordinator()), &call{
+		kind: abortCall, producer: txn.Producer{Kafka: true, ID: p.ID, Epoch: p.Epoch},
+	})
+	switch {
 	case err != nil || a.State == txn.Expired:
 		return err
 	case a.State == txn.Fenced:
@@ -194,7 +207,9 @@ func (s *Service) abortHere(ctx context.Context, c *call) (txn.Answer, error) {
 
 // Producer describes a transactional id.
 func (s *Service) Producer(ctx context.Context, who txnstate.Caller, transactionalID string) (txnstate.ProducerInfo, error) {
-	return ofProducer(ctx, s, transactionalID, func(m *machine, _ time.Time) (txnstate.ProducerInfo, error) { return m.Producer(who, transactionalID) })
+	return ofProducer(ctx, s, transactionalID, func(m *machine, _ time.Time) (txnstate.ProducerInfo, error) {
+		return m.Producer(who, transactionalID)
+	})
 }
 
 // Producers returns those transactional ids of this broker's coordinators that a caller may use.
@@ -226,16 +241,18 @@ func (s *Service) Describe(ctx context.Context, id txn.ID) (txnstate.Transaction
 
 // Unfinished returns the transactions of a coordinator that are open or ending, oldest first.
 func (s *Service) Unfinished(ctx context.Context, coordinator uint64) ([]txnstate.Transaction, error) {
-	return request[[]txnstate.Transaction]{coordinator: coordinator, do: func(m *machine, _ time.Time) ([]txnstate.Transaction, error) {
-		return m.Unfinished(), nil
-	}}.run(ctx, s)
+	return request[[]txnstate.Transaction]{coordinator: coordinator,
+		do: func(m *machine, _ time.Time) ([]txnstate.Transaction, error) {
+			return m.Unfinished(), nil
+		}}.run(ctx, s)
 }
 
 // Stats returns the figures of a coordinator.
 func (s *Service) Stats(ctx context.Context, coordinator uint64) (txnstate.Stats, error) {
-	return request[txnstate.Stats]{coordinator: coordinator, alreadyStored: true, do: func(m *machine, _ time.Time) (txnstate.Stats, error) {
-		return m.Stats(), nil
-	}}.run(ctx, s)
+	return request[txnstate.Stats]{coordinator: coordinator, alreadyStored: true,
+		do: func(m *machine, _ time.Time) (txnstate.Stats, error) {
+			return m.Stats(), nil
+		}}.run(ctx, s)
 }
 
 // Used returns the coordinators that have a log. The others have never had a client.

@@ -80,7 +80,9 @@ type waiter struct {
 type partition = statelog.Partition[*machine]
 
 func layout() statelog.Layout {
-	return statelog.Layout{Name: "transactions", Topic: naming.CoordinatorsTopic, Prefix: "/transactions/logs/", Partitions: txnstate.Coordinators}
+	return statelog.Layout{
+		Name: "transactions", Topic: naming.CoordinatorsTopic, Prefix: "/transactions/logs/", Partitions: txnstate.Coordinators,
+	}
 }
 
 // TopicOf returns the name whose owner runs a coordinator.
@@ -88,9 +90,14 @@ func TopicOf(coordinator int) string { return layout().TopicOf(coordinator) }
 
 // New returns a service that has loaded nothing. It ends with the broker.
 func New(o Options, env Env) (*Service, error) {
-	s := &Service{adoptInterval: cmp.Or(o.AdoptInterval, 3*time.Second), env: env, bundles: statelog.Bundles{Owners: env.Owners, Namespaces: env.Catalog.Namespaces}}
+	s := &Service{
+		adoptInterval: cmp.Or(o.AdoptInterval, 3*time.Second), env: env, bundles: statelog.Bundles{
+			Owners: env.Owners, Namespaces: env.Catalog.Namespaces,
+		},
+	}
 	s.peers.setUp(env, o.Peers)
-	s.logs = statelog.NewSet(statelog.Env{Bookies: env.Bookies, Store: env.Store, Acquire: s.bundles.Acquire, Logger: env.Logger}, layout(),
+	s.logs = statelog.NewSet(statelog.Env{Bookies: env.Bookies, Store: env.Store, Acquire: s.bundles.Acquire, Logger: env.Logger},
+		layout(),
 		statelog.Hooks[*machine]{
 			New: func(index int) *machine {
 				return &machine{txnstate.New(index, o.Options, rand.Uint64), map[uint64][]waiter{}}
@@ -136,7 +143,8 @@ func (s *Service) own(ctx context.Context) ([]*partition, error) {
 	}
 	all := make([]*partition, len(stored))
 	err = jobs.Each(len(stored), func(i int) error {
-		if all[i] = s.logs.Serving(stored[i]); all[i] != nil || s.env.Life.Leaving.Load() {
+		all[i] = s.logs.Serving(stored[i])
+		if all[i] != nil || s.env.Life.Leaving.Load() {
 			return nil
 		}
 		at, err := s.Locate(ctx, stored[i], false)

@@ -40,7 +40,9 @@ func inWorld(t *testing.T, run func(*testing.T, *world)) {
 
 // broker starts one that takes every bundle that it is asked for. An earlier one is not told.
 func (w *world) broker() *brokertest.Broker {
-	b := brokertest.StartOn(w.t, w.bookies, brokertest.InBubble, func(o *brokertest.Options) { o.Transactions.Enabled, o.Watch = true, nil })
+	b := brokertest.StartOn(w.t, w.bookies, brokertest.InBubble, func(o *brokertest.Options) {
+		o.Transactions.Enabled, o.Watch = true, nil
+	})
 	b.Transactions.ServeGroups(func(_ context.Context, _ string, e txn.End) error {
 		if w.failing.Load() {
 			return errors.New("not available")
@@ -84,7 +86,8 @@ func TestACommitOutlastsItsCoordinator(t *testing.T) {
 		if e := <-w.ends; e != (txn.End{ID: id, Commit: true}) {
 			t.Fatal(e)
 		}
-		brokertest.Steps(t, next.Transactions.End(t.Context(), anybody, id, true), nil, next.Transactions.Abort(t.Context(), id), txnstate.ErrCommitted)
+		brokertest.Steps(t, next.Transactions.End(t.Context(), anybody, id, true), nil, next.Transactions.Abort(t.Context(), id),
+			txnstate.ErrCommitted)
 	})
 }
 
@@ -93,7 +96,8 @@ func TestAReplacedCoordinatorDisownsNoTransaction(t *testing.T) {
 		replaced := w.broker()
 		w.begin(replaced, time.Hour)
 		id := w.begin(w.broker(), time.Hour)
-		if a, err := replaced.Transactions.VerifyFor(t.Context(), group, txn.Question{ID: id}); !errors.Is(err, statelog.ErrNotCoordinator) {
+		a, err := replaced.Transactions.VerifyFor(t.Context(), group, txn.Question{ID: id})
+		if !errors.Is(err, statelog.ErrNotCoordinator) {
 			t.Fatal(a, err)
 		}
 	})
@@ -111,7 +115,8 @@ func TestAProducersNextTransactionWaitsForTheLastOne(t *testing.T) {
 		brokertest.Steps(t, err, nil)
 		time.AfterFunc(5*time.Second, func() { w.failing.Store(false) })
 		a, err := s.VerifyFor(ctx, group, txn.Question{Producer: txn.Producer{Kafka: true, ID: next.ID, Epoch: next.Epoch}, Add: true})
-		if want := (txn.ID{Most: uint64(transactions.CoordinatorOf("id")), Least: 2}); err != nil || a.State != txn.Open || a.ID != want || len(w.ends) != 1 {
+		want := txn.ID{Most: uint64(transactions.CoordinatorOf("id")), Least: 2}
+		if err != nil || a.State != txn.Open || a.ID != want || len(w.ends) != 1 {
 			t.Fatal(a, err, len(w.ends))
 		}
 	})

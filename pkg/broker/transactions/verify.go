@@ -30,7 +30,8 @@ func (s *Service) VerifyFor(ctx context.Context, of txnstate.Participant, q txn.
 
 func (s *Service) verifyHere(ctx context.Context, c *call) (txn.Answer, error) {
 	q := txnstate.Question{Participant: c.participant, Serial: c.id.Least, Producer: c.kafkaProducer()}
-	if q.Add = c.add && q.Serial == 0; q.Add {
+	q.Add = c.add && q.Serial == 0
+	if q.Add {
 		q.Writer = s.Caller(auth.Identity{Role: c.role})
 	}
 	// Without Add, a client writes only after it has been told that the participant is stored.

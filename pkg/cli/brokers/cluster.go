@@ -39,7 +39,8 @@ func (c Cluster) options(ctx context.Context, topic naming.TopicName) (o client.
 	o = client.Options{Version: "geminga " + s.Version, OperationTimeout: s.Timeout, Replicator: c.Replicator}
 	// The client warns of messages that it cannot read.
 	o.Logger = slog.New(slog.NewTextHandler(s.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	if o.TLS, err = t.TLS(); err != nil {
+	o.TLS, err = t.TLS()
+	if err != nil {
 		return o, session.Invalid(err)
 	}
 	switch {
@@ -63,7 +64,8 @@ func (c Cluster) options(ctx context.Context, topic naming.TopicName) (o client.
 	return o, nil
 }
 
-// askAgain is the last address of a service URL that the admin REST has told. Dialing it asks anew, so a command outlives its first broker.
+// askAgain is the last address of a service URL that the admin REST has told. Dialing it asks anew, so a command outlives its
+// first broker.
 const askAgain = "any-broker.invalid:1"
 
 func (c Cluster) askForBroker(ctx context.Context, topic naming.TopicName, o client.Options) (client.Options, error) {

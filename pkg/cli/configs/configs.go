@@ -52,7 +52,8 @@ type topic struct {
 }
 
 func read(ctx context.Context, c session.Call) (t topic, err error) {
-	if t.name, err = c.Topic(c.Args[0]); err != nil {
+	t.name, err = c.Topic(c.Args[0])
+	if err != nil {
 		return t, err
 	}
 	t.TopicConfigs, err = c.Admin.TopicConfigs(ctx, t.name)

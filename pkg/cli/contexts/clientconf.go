@@ -76,8 +76,9 @@ func parseClientConf(text []byte) (c Context, _ error) {
 		return c, err
 	}
 	c = Context{
-		URL: cmp.Or(s.text("webServiceUrl"), s.text("serviceUrl")), ServiceURL: s.text("brokerServiceUrl"), Namespace: s.text("namespace"),
-		CAFile: s.text("tlsTrustCertsFilePath"), CertFile: s.text("tlsCertificateFilePath"), KeyFile: s.text("tlsKeyFilePath"),
+		URL: cmp.Or(s.text("webServiceUrl"), s.text("serviceUrl")), ServiceURL: s.text("brokerServiceUrl"),
+		Namespace: s.text("namespace"),
+		CAFile:    s.text("tlsTrustCertsFilePath"), CertFile: s.text("tlsCertificateFilePath"), KeyFile: s.text("tlsKeyFilePath"),
 	}
 	checkName, nameErr := s.flag("tlsEnableHostnameVerification", true)
 	insecure, insecureErr := s.flag("tlsAllowInsecureConnection", false)
@@ -105,12 +106,14 @@ func (c *Context) readPlugin(plugin, params string) error {
 		return c.readToken(params)
 	case "AuthenticationBasic":
 		p := parseParams(params)
-		if c.Credentials = Password(p["userId"], p["password"]); p["userId"] == "" {
+		c.Credentials = Password(p["userId"], p["password"])
+		if p["userId"] == "" {
 			return errors.New(`authParams must be {"userId":"NAME","password":"SECRET"}`)
 		}
 	case "AuthenticationTls":
 		p := parseParams(params)
-		if c.CertFile, c.KeyFile = cmp.Or(p["tlsCertFile"], c.CertFile), cmp.Or(p["tlsKeyFile"], c.KeyFile); c.CertFile == "" {
+		c.CertFile, c.KeyFile = cmp.Or(p["tlsCertFile"], c.CertFile), cmp.Or(p["tlsKeyFile"], c.KeyFile)
+		if c.CertFile == "" {
 			return errors.New("authParams must be tlsCertFile:PATH,tlsKeyFile:PATH")
 		}
 	default:
@@ -169,7 +172,8 @@ func (c Context) clientConf() []byte {
 	var b bytes.Buffer
 	escape := strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`)
 	for _, setting := range [][2]string{
-		{"webServiceUrl", c.URL}, {"brokerServiceUrl", c.ServiceURL}, {"namespace", c.Namespace}, {"authPlugin", plugin}, {"authParams", params},
+		{"webServiceUrl", c.URL}, {"brokerServiceUrl", c.ServiceURL}, {"namespace", c.Namespace}, {"authPlugin", plugin},
+		{"authParams", params},
 		{"tlsTrustCertsFilePath", c.CAFile}, {"tlsCertificateFilePath", c.CertFile}, {"tlsKeyFilePath", c.KeyFile},
 		{"tlsEnableHostnameVerification", fmt.Sprint(!c.AnyHostName)}, {"tlsAllowInsecureConnection", fmt.Sprint(c.Insecure)},
 	} {

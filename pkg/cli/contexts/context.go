@@ -59,7 +59,8 @@ func splitURL(text, example string, schemes ...string) (urls []string, err error
 	for host := range strings.SplitSeq(strings.ReplaceAll(hosts, ";", ","), ",") {
 		host = strings.TrimPrefix(strings.TrimSpace(host), scheme+"://")
 		u, err := url.Parse(scheme + "://" + host)
-		if err != nil || u.Hostname() == "" || strings.Contains(host, "://") || strings.ContainsAny(host, " ?#") || !slices.Contains(schemes, scheme) {
+		if err != nil || u.Hostname() == "" || strings.Contains(host, "://") || strings.ContainsAny(host, " ?#") ||
+			!slices.Contains(schemes, scheme) {
 			return nil, bad
 		}
 		if port := defaultPortTable[scheme]; u.Port() == "" && port != "" {
@@ -115,7 +116,9 @@ func (c Context) TLS() (*tls.Config, error) {
 	}
 	if c.AnyHostName && !c.Insecure {
 		config.VerifyConnection = func(s tls.ConnectionState) error {
-			_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: config.RootCAs, Intermediates: poolOf(s.PeerCertificates[1:])})
+			_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{
+				Roots: config.RootCAs, Intermediates: poolOf(s.PeerCertificates[1:]),
+			})
 			return err
 		}
 	}

@@ -24,18 +24,23 @@ func read(t *testing.T, text string) (Context, error) {
 }
 
 func TestClientConfAsPeopleSaveIt(t *testing.T) {
-	const clean = "webServiceUrl=https://a:8443\n# a comment\nauthPlugin=" + pluginPackage + "AuthenticationToken\nauthParams=token:s3cret\ntlsTrustCertsFilePath=/zoë/ca.pem\n"
+	const clean = "webServiceUrl=https://a:8443\n# a comment\nauthPlugin=" + pluginPackage +
+		"AuthenticationToken\nauthParams=token:s3cret\ntlsTrustCertsFilePath=/zoë/ca.pem\n"
 	want := Context{URL: "https://a:8443", CAFile: "/zoë/ca.pem", Credentials: Token("s3cret")}
 	wide := []byte{0xFF, 0xFE}
 	for _, unit := range utf16.Encode([]rune(clean)) {
 		wide = append(wide, byte(unit), byte(unit>>8))
 	}
 	for name, text := range map[string]string{
-		"clean": clean, "mark and CRLF": "\uFEFF" + strings.ReplaceAll(clean, "\n", "\r\n"), "UTF-16": string(wide), "no last newline": strings.TrimSpace(clean),
-		"Latin-1": strings.ReplaceAll(clean, "ë", "\xeb"), "spaces": strings.NewReplacer("=", " = ", "\n", " \t\n  ").Replace(clean),
-		"colons": strings.ReplaceAll(clean, "=", ": "), "quotes": strings.Replace(clean, "token:s3cret", `"token:s3cret"`, 1),
-		"stored by Java": strings.NewReplacer(":", `\:`, "ë", `\u00EB`).Replace(clean), "continued": strings.Replace(clean, "s3", "s3\\\n   ", 1),
-		"appended": "webServiceUrl=http://localhost:8080/\nauthPlugin=\n" + clean, "a token in JSON": strings.Replace(clean, "token:s3cret", `{"token":"s3cret"}`, 1),
+		"clean": clean, "mark and CRLF": "\uFEFF" + strings.ReplaceAll(clean, "\n", "\r\n"), "UTF-16": string(wide),
+		"no last newline": strings.TrimSpace(clean),
+		"Latin-1":         strings.ReplaceAll(clean, "ë", "\xeb"),
+		"spaces":          strings.NewReplacer("=", " = ", "\n", " \t\n  ").Replace(clean),
+		"colons":          strings.ReplaceAll(clean, "=", ": "), "quotes": strings.Replace(clean, "token:s3cret", `"token:s3cret"`, 1),
+		"stored by Java":  strings.NewReplacer(":", `\:`, "ë", `\u00EB`).Replace(clean),
+		"continued":       strings.Replace(clean, "s3", "s3\\\n   ", 1),
+		"appended":        "webServiceUrl=http://localhost:8080/\nauthPlugin=\n" + clean,
+		"a token in JSON": strings.Replace(clean, "token:s3cret", `{"token":"s3cret"}`, 1),
 	} {
 		if got, err := read(t, text); got != want || err != nil {
 			t.Errorf("%s: %+v, %v", name, got, err)
@@ -63,14 +68,16 @@ func TestFaultsAreNamedAndSecretsAreNot(t *testing.T) {
 		}
 	}
 	_, err := TokenFile("eyJs3cret.b.c").Data()
-	if all := fmt.Sprintf("%v %+v %#v", err, Context{Credentials: Token("s3cret")}, Context{Credentials: Password("me", "s3cret")}); strings.Contains(all, "s3cret") {
+	all := fmt.Sprintf("%v %+v %#v", err, Context{Credentials: Token("s3cret")}, Context{Credentials: Password("me", "s3cret")})
+	if strings.Contains(all, "s3cret") {
 		t.Error(all)
 	}
 }
 
 func TestSeveralHosts(t *testing.T) {
 	got, err := Context{ServiceURL: "pulsar+ssl://a,b:1;[::1]:2, pulsar+ssl://c/"}.ServiceURLs()
-	if want := []string{"pulsar+ssl://a:6651", "pulsar+ssl://b:1", "pulsar+ssl://[::1]:2", "pulsar+ssl://c:6651"}; !slices.Equal(got, want) || err != nil {
+	want := []string{"pulsar+ssl://a:6651", "pulsar+ssl://b:1", "pulsar+ssl://[::1]:2", "pulsar+ssl://c:6651"}
+	if !slices.Equal(got, want) || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
 	if got, err := (Context{URL: "https://a,http://b"}).AdminURLs(); err == nil {
@@ -138,7 +145,8 @@ func TestAnyHostNameStillChecksTheSigner(t *testing.T) {
 		}()
 		config, _ := c.TLS()
 		conn, err := tls.Dial("tcp", l.Addr().String(), config)
-		if (<-served).Close(); err == nil {
+		(<-served).Close()
+		if err == nil {
 			conn.Close()
 		}
 		if (err == nil) != want {

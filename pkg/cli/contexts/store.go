@@ -68,7 +68,8 @@ func (s Store) Exposed(name string, c Context) bool {
 	path, _ := s.Path(name)
 	file, fileErr := os.Stat(path)
 	dir, dirErr := os.Stat(s.Dir)
-	return c.Credentials.token+c.Credentials.password != "" && fileErr == nil && dirErr == nil && file.Mode()&0o044 != 0 && dir.Mode()&0o011 != 0
+	return c.Credentials.token+c.Credentials.password != "" && fileErr == nil && dirErr == nil && file.Mode()&0o044 != 0 &&
+		dir.Mode()&0o011 != 0
 }
 
 // Save creates or replaces a context. It stores whole paths, so that the context works from any directory.
@@ -79,7 +80,8 @@ func (s Store) Save(name string, c Context) error {
 	}
 	for _, file := range []*string{&c.CAFile, &c.CertFile, &c.KeyFile, &c.Credentials.tokenFile} {
 		if *file != "" {
-			if *file, err = filepath.Abs(*file); err != nil {
+			*file, err = filepath.Abs(*file)
+			if err != nil {
 				return err
 			}
 		}

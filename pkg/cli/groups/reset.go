@@ -73,7 +73,8 @@ func parsePosition(text string, now time.Time) (adminclient.GroupReset, error) {
 func (r *reset) run(ctx context.Context, c session.Call) (err error) {
 	id := c.Args[0]
 	r.request.Partitions, r.request.DryRun = r.partitions, true
-	if r.request.Topics, err = fullNames(c, r.topics); err != nil {
+	r.request.Topics, err = fullNames(c, r.topics)
+	if err != nil {
 		return err
 	}
 	plan, err := c.Admin.ResetKafkaGroup(ctx, id, r.request)

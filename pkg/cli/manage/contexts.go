@@ -71,7 +71,8 @@ func (c contextCommands) list(context.Context, []string) error {
 			v = contextView{Name: name, Error: err.Error()}
 			c.Warn(v.Error)
 		}
-		if v.Current = name == current; v.Current {
+		v.Current = name == current
+		if v.Current {
 			name += " *"
 		}
 		views, rows = append(views, v), append(rows, []string{name, v.URL, v.Namespace, v.Credentials})
@@ -168,7 +169,8 @@ func (c contextCommands) fromFlags(ctx context.Context, user, passwordFile strin
 		return stored, err
 	}
 	stored = flags.Over(stored)
-	if stored.Credentials, err = c.secret(ctx, stored.Credentials, user, passwordFile); err != nil {
+	stored.Credentials, err = c.secret(ctx, stored.Credentials, user, passwordFile)
+	if err != nil {
 		return stored, err
 	}
 	if _, err = stored.TLS(); err == nil && stored.Credentials.IsSet() {
@@ -181,7 +183,9 @@ func (c contextCommands) fromFlags(ctx context.Context, user, passwordFile strin
 }
 
 // secret reads the credentials that are stored themselves, if the flags name any.
-func (c contextCommands) secret(ctx context.Context, otherwise contexts.Credentials, user, passwordFile string) (contexts.Credentials, error) {
+func (c contextCommands) secret(
+	ctx context.Context, otherwise contexts.Credentials, user, passwordFile string,
+) (contexts.Credentials, error) {
 	read := func(path string) (string, error) {
 		if path == "-" && c.Interactive {
 			return "", errors.New("a secret that is typed here would show on the screen: pipe it in, or name its file")

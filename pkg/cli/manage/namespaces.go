@@ -87,7 +87,8 @@ func deleteNamespace(s *session.Session) *cobra.Command {
 			return hintOfNamespace(err)
 		}
 		if len(r.topics) > 0 && !r.recursive {
-			return session.Fail(session.Conflict, fmt.Errorf("%s has %s", ns, units.Plural(len(r.topics), "topic")), "To delete its topics too, add --recursive.")
+			return session.Fail(session.Conflict, fmt.Errorf("%s has %s", ns, units.Plural(len(r.topics), "topic")),
+				"To delete its topics too, add --recursive.")
 		}
 		if err := r.run(ctx, c, "This deletes the namespace "+ns.String()+" with its policies and permissions."); err != nil {
 			return err

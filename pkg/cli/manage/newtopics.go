@@ -56,10 +56,12 @@ func (n *creation) parseFlags() (err error) {
 	if err != nil {
 		return err
 	}
-	if n.bytes, err = parseLimit("--retention-size", n.retentionSize, units.ParseSize); err != nil {
+	n.bytes, err = parseLimit("--retention-size", n.retentionSize, units.ParseSize)
+	if err != nil {
 		return err
 	}
-	if n.configs, err = configs.Parse(n.configPairs); err != nil {
+	n.configs, err = configs.Parse(n.configPairs)
+	if err != nil {
 		return err
 	}
 	n.kafka = n.kafka || len(n.configs) > 0

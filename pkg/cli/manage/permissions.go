@@ -16,8 +16,10 @@ import (
 
 // Permissions returns the commands for permissions.
 func Permissions(s *session.Session) *cobra.Command {
-	grant := s.AdminCommand("grant TOPIC|NAMESPACE ROLE ACTION...", "Let a role produce or consume, beside what it may already", grantActions)
-	grant.Example = "  geminga permissions grant acme/shop checkout produce\n  geminga permissions grant acme/shop/orders billing consume"
+	grant := s.AdminCommand("grant TOPIC|NAMESPACE ROLE ACTION...",
+		"Let a role produce or consume, beside what it may already", grantActions)
+	grant.Example = "  geminga permissions grant acme/shop checkout produce\n  geminga permissions grant " +
+		"acme/shop/orders billing consume"
 	names := grant.ValidArgsFunction
 	grant.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if len(args) < 2 {
@@ -29,7 +31,8 @@ func Permissions(s *session.Session) *cobra.Command {
 		s.AdminCommand("list TOPIC|NAMESPACE", "List what roles may do", listPermissions),
 		grant,
 		s.AdminCommand("revoke TOPIC|NAMESPACE ROLE", "Take from a role what it was granted there", revokeRole),
-		s.AdminCommand("reserve NAMESPACE NAME [ROLE...]", "Keep the subscriptions of a name for some roles, or without a role open them to all", reserveSubscription))
+		s.AdminCommand("reserve NAMESPACE NAME [ROLE...]",
+			"Keep the subscriptions of a name for some roles, or without a role open them to all", reserveSubscription))
 }
 
 // permission is a row of the list: the actions of a role, or a subscription that is reserved for it.
@@ -79,7 +82,8 @@ func listPermissions(ctx context.Context, c session.Call) error {
 		}
 	}
 	return c.Show(list, func() {
-		c.Table([]string{"ROLE", "MAY", "FROM"}, rows, "Nothing is granted, so only admins may use it where authorization is on. See geminga permissions grant.")
+		c.Table([]string{"ROLE", "MAY", "FROM"}, rows,
+			"Nothing is granted, so only admins may use it where authorization is on. See geminga permissions grant.")
 	})
 }
 
@@ -94,7 +98,8 @@ func grantActions(ctx context.Context, c session.Call) error {
 	if err != nil {
 		return err
 	}
-	// A grant replaces the role's actions. What the namespace grants is not copied to the topic, where it would outlive its revocation.
+	// A grant replaces the role's actions. What the namespace grants is not copied to the topic, where it would outlive its
+	// revocation.
 	own := slices.DeleteFunc(slices.Clone(all[role]), func(action string) bool { return slices.Contains(inherited[role], action) })
 	if err := c.Admin.Grant(ctx, scope, role, union(own, actions)); err != nil {
 		return hintOfTopic(err)
@@ -109,7 +114,8 @@ func revokeRole(ctx context.Context, c session.Call) error {
 	}
 	role := c.Args[1]
 	if _, ok := all[role]; !ok {
-		return session.Fail(session.NotFound, fmt.Errorf("nothing is granted to %q on %s", role, scope), "geminga permissions list "+c.Args[0]+" shows the roles.")
+		return session.Fail(session.NotFound, fmt.Errorf("nothing is granted to %q on %s", role, scope),
+			"geminga permissions list "+c.Args[0]+" shows the roles.")
 	}
 	if err := c.Admin.Revoke(ctx, scope, role); err != nil {
 		return err

@@ -16,8 +16,8 @@ import (
 	"geminga/pkg/remote/adminclient"
 )
 
-// removal deletes namespaces, and the topics that they had when the user was asked. The broker's own forced deletion would also take
-// those that have come since, and shows no progress.
+// removal deletes namespaces, and the topics that they had when the user was asked. The broker's own forced deletion would also
+// take those that have come since, and shows no progress.
 type removal struct {
 	recursive, force bool
 	namespaces       []naming.NamespaceName
@@ -44,7 +44,8 @@ func (r *removal) add(ctx context.Context, c session.Call, ns naming.NamespaceNa
 
 func (r *removal) run(ctx context.Context, c session.Call, what string) error {
 	if busy := r.withClients(ctx, c); busy != "" {
-		return session.Fail(session.Conflict, fmt.Errorf("nothing is deleted: %s has clients", session.Short(busy)), "Stop the clients, or add --force.")
+		return session.Fail(session.Conflict, fmt.Errorf("nothing is deleted: %s has clients", session.Short(busy)),
+			"Stop the clients, or add --force.")
 	}
 	err := c.Confirm(ctx, func() ([]string, error) { return append([]string{what}, r.describe(ctx, c)...), nil })
 	if err == nil {
@@ -61,7 +62,8 @@ func (r *removal) run(ctx context.Context, c session.Call, what string) error {
 	return session.HintOn(session.Conflict, err, hint+" Then run the command again: it goes on where it has stopped.")
 }
 
-// withClients names a topic that would stop the removal halfway. Where the figures cannot be had, the broker refuses that topic later.
+// withClients names a topic that would stop the removal halfway. Where the figures cannot be had, the broker refuses that topic
+// later.
 func (r *removal) withClients(ctx context.Context, c session.Call) string {
 	if r.force || len(r.topics) == 0 {
 		return ""
@@ -130,7 +132,8 @@ func (r *removal) describe(ctx context.Context, c session.Call) []string {
 			stored, backlog = stored+t.StorageBytes, backlog+t.Backlog
 		}
 	}
-	return append(lines, fmt.Sprintf("They hold at least %s, and backlogs of %s.", units.RoughSize(stored), units.Plural(backlog, "entry")))
+	return append(lines,
+		fmt.Sprintf("They hold at least %s, and backlogs of %s.", units.RoughSize(stored), units.Plural(backlog, "entry")))
 }
 
 func (r *removal) deleteTopics(ctx context.Context, c session.Call, topics []naming.TopicName) error {

@@ -55,7 +55,9 @@ func listSchemas(ctx context.Context, c session.Call) error {
 	return c.Show(all, func() {
 		var rows [][]string
 		for _, v := range all {
-			rows = append(rows, []string{fmt.Sprint(v.Version), v.Type, time.UnixMilli(v.Timestamp).Format(time.DateTime), units.RoughSize(int64(len(v.Data)))})
+			rows = append(rows, []string{
+				fmt.Sprint(v.Version), v.Type, time.UnixMilli(v.Timestamp).Format(time.DateTime), units.RoughSize(int64(len(v.Data))),
+			})
 		}
 		c.Table([]string{"VERSION", "TYPE", "ADDED", ">SIZE"}, rows, "The topic has no schema. geminga schemas add gives it one.")
 	})
@@ -85,7 +87,9 @@ func showSchema(ctx context.Context, c session.Call) error {
 	})
 }
 
-func schemaCommand(s *session.Session, use, short string, run func(context.Context, session.Call, naming.TopicName, adminclient.Schema) error) *cobra.Command {
+func schemaCommand(
+	s *session.Session, use, short string, run func(context.Context, session.Call, naming.TopicName, adminclient.Schema) error,
+) *cobra.Command {
 	var kind string
 	var encoding session.Encoding
 	cmd := s.AdminCommand(use, short, func(ctx context.Context, c session.Call) error {
@@ -112,8 +116,10 @@ func schemaCommand(s *session.Session, use, short string, run func(context.Conte
 			"Give new and removed fields a default, or change the rule with geminga policies set "+c.Args[0]+" schema-compatibility.")
 	})
 	encoding.AddFlag(cmd)
-	cmd.Flags().StringVarP(&kind, "type", "t", "", "the schema's `TYPE`: avro, json, protobuf, protobuf-native, string, int64 and so on")
-	session.CompleteWith(cmd, "type", "avro", "json", "protobuf", "protobuf-native", "string", "boolean", "int32", "int64", "float", "double")
+	cmd.Flags().StringVarP(&kind, "type", "t", "",
+		"the schema's `TYPE`: avro, json, protobuf, protobuf-native, string, int64 and so on")
+	session.CompleteWith(cmd, "type", "avro", "json", "protobuf", "protobuf-native", "string", "boolean", "int32",
+		"int64", "float", "double")
 	return cmd
 }
 
@@ -127,7 +133,9 @@ func parseSchema(kind, path string, text []byte) (adminclient.Schema, error) {
 	wrapped := json.Unmarshal(text, &file) == nil && cmp.Or(file.Schema, file.Data) != nil
 	switch {
 	case wrapped:
-		return adminclient.Schema{Type: cmp.Or(kind, file.Type), Data: *cmp.Or(file.Schema, file.Data), Properties: file.Properties}, nil
+		return adminclient.Schema{
+			Type: cmp.Or(kind, file.Type), Data: *cmp.Or(file.Schema, file.Data), Properties: file.Properties,
+		}, nil
 	case kind != "":
 		return adminclient.Schema{Type: kind, Data: string(text)}, nil
 	case strings.EqualFold(filepath.Ext(path), ".avsc"):

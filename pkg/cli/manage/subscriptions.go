@@ -20,10 +20,12 @@ import (
 func Subscriptions(s *session.Session) *cobra.Command {
 	group := session.Group("subscriptions", "See why a backlog waits; reset, skip and clear it",
 		listSubscriptions(s),
-		s.AdminCommand("show TOPIC SUBSCRIPTION", "Show a subscription's backlog, why it waits, what to do, and its consumers", showSubscription),
+		s.AdminCommand("show TOPIC SUBSCRIPTION",
+			"Show a subscription's backlog, why it waits, what to do, and its consumers", showSubscription),
 		createSubscription(s),
 		resetSubscription(s),
-		s.Destructive(s.AdminCommand("skip TOPIC SUBSCRIPTION ENTRIES", "Acknowledge the first entries of a backlog; a batch is one entry", skipEntries)),
+		s.Destructive(s.AdminCommand("skip TOPIC SUBSCRIPTION ENTRIES",
+			"Acknowledge the first entries of a backlog; a batch is one entry", skipEntries)),
 		s.Destructive(s.AdminCommand("clear TOPIC SUBSCRIPTION", "Acknowledge the whole backlog", clearBacklog)),
 		deleteSubscription(s))
 	group.Aliases = append(group.Aliases, "subs")
@@ -32,20 +34,23 @@ func Subscriptions(s *session.Session) *cobra.Command {
 
 func listSubscriptions(s *session.Session) *cobra.Command {
 	var stuck bool
-	cmd := s.AdminCommand("list [TOPIC]", "List subscriptions and Kafka groups, and why their backlogs wait", func(ctx context.Context, c session.Call) error {
-		all, err := subscriptionsOf(ctx, c)
-		if err != nil {
-			return err
-		}
-		none := "No subscription was found. geminga consume or geminga subscriptions create makes one."
-		if stuck {
-			all, none = slices.DeleteFunc(all, func(s adminclient.SubscriptionSummary) bool { return s.State != "stuck" }), "No subscription is stuck."
-		}
-		return c.Show(all, func() {
-			header, rows := session.SubscriptionTable(all, len(c.Args) == 0)
-			c.Table(header, rows, none)
+	cmd := s.AdminCommand("list [TOPIC]", "List subscriptions and Kafka groups, and why their backlogs wait",
+		func(ctx context.Context, c session.Call) error {
+			all, err := subscriptionsOf(ctx, c)
+			if err != nil {
+				return err
+			}
+			none := "No subscription was found. geminga consume or geminga subscriptions create makes one."
+			if stuck {
+				all, none = slices.DeleteFunc(all, func(s adminclient.SubscriptionSummary) bool {
+					return s.State != "stuck"
+				}), "No subscription is stuck."
+			}
+			return c.Show(all, func() {
+				header, rows := session.SubscriptionTable(all, len(c.Args) == 0)
+				c.Table(header, rows, none)
+			})
 		})
-	})
 	cmd.Long = "Lists the subscriptions and Kafka groups of a topic, of a --namespace, or of all topics, the worst first.\n" +
 		"A subscription's backlog counts entries, so a batch is one. That of a Kafka group counts messages."
 	cmd.Flags().BoolVar(&stuck, "stuck", false, "only those whose backlog does not move")
@@ -88,7 +93,8 @@ type subscription struct {
 func (s subscription) String() string { return s.name + " of " + session.Short(s.topic.Name.String()) }
 
 func findSubscription(ctx context.Context, c session.Call) (s subscription, err error) {
-	if s.topic, err = findTopic(ctx, c, c.Args[0]); err != nil {
+	s.topic, err = findTopic(ctx, c, c.Args[0])
+	if err != nil {
 		return s, err
 	}
 	stats, err := c.Admin.Stats(ctx, s.topic)
@@ -100,7 +106,8 @@ func findSubscription(ctx context.Context, c session.Call) (s subscription, err 
 		s.partitions = append(s.partitions, stats.Partitions[part.String()].Subscriptions[s.name].MsgBacklog)
 	}
 	var ok bool
-	if s.stats, ok = stats.Subscriptions[s.name]; !ok {
+	s.stats, ok = stats.Subscriptions[s.name]
+	if !ok {
 		return s, session.Fail(session.NotFound, fmt.Errorf("%s has no subscription %q", s.topic.Name, s.name),
 			"geminga subscriptions list "+c.Args[0]+" shows those that it has.")
 	}
@@ -108,7 +115,9 @@ func findSubscription(ctx context.Context, c session.Call) (s subscription, err 
 }
 
 // change finds the subscription, asks with the words of describe, and acts.
-func change(ctx context.Context, c session.Call, describe func(subscription) (string, error), act func(subscription) error) (subscription, error) {
+func change(
+	ctx context.Context, c session.Call, describe func(subscription) (string, error), act func(subscription) error,
+) (subscription, error) {
 	s, err := findSubscription(ctx, c)
 	if err != nil {
 		return s, err
@@ -122,7 +131,10 @@ func change(ctx context.Context, c session.Call, describe func(subscription) (st
 		return s, err
 	}
 	err = c.Confirm(ctx, func() ([]string, error) {
-		return []string{what, fmt.Sprintf("It has a backlog of %s, and %s connected.", backlogOf(s.stats), units.Plural(len(s.stats.Consumers), "consumer"))}, nil
+		return []string{
+			what, fmt.Sprintf("It has a backlog of %s, and %s connected.", backlogOf(s.stats),
+				units.Plural(len(s.stats.Consumers), "consumer")),
+		}, nil
 	})
 	if err != nil {
 		return s, err
@@ -160,12 +172,16 @@ func showSubscription(ctx context.Context, c session.Call) error {
 		Connected []adminclient.ClientStats `json:"connected"`
 	}{all[i], s.stats.Consumers}
 	return c.Show(v, func() {
-		c.Out.Fields("Subscription", v.Name, "Topic", v.Topic, "Type", v.Type, "Backlog", backlogOf(s.stats), "Oldest", session.BacklogAge(all[i]),
+		c.Out.Fields("Subscription", v.Name, "Topic", v.Topic, "Type", v.Type, "Backlog", backlogOf(s.stats), "Oldest",
+			session.BacklogAge(all[i]),
 			"Unacknowledged", units.Count(v.Unacked), "Delayed", units.Count(v.Delayed), "Out", units.Rate(v.MsgRateOut)+" messages/s",
 			"State", v.State, "Why", v.Why, "What to do", v.Advice)
 		var rows [][]string
 		for _, k := range v.Connected {
-			rows = append(rows, []string{k.ConsumerName, k.Address, units.Rate(k.MsgRateOut), units.Count(k.UnackedMessages), units.Count(k.AvailablePermits), k.ClientVersion})
+			rows = append(rows, []string{
+				k.ConsumerName, k.Address, units.Rate(k.MsgRateOut), units.Count(k.UnackedMessages),
+				units.Count(k.AvailablePermits), k.ClientVersion,
+			})
 		}
 		if len(rows) > 0 {
 			c.Out.Line("")
@@ -176,18 +192,19 @@ func showSubscription(ctx context.Context, c session.Call) error {
 
 func createSubscription(s *session.Session) *cobra.Command {
 	from, mayExist := "latest", false
-	cmd := s.AdminCommand("create TOPIC NAME", "Create a subscription, which keeps messages until they are consumed", func(ctx context.Context, c session.Call) error {
-		topic, err := c.Topic(c.Args[0])
-		if err != nil {
-			return err
-		}
-		at := adminclient.Latest
-		if from == "earliest" {
-			at = adminclient.Earliest
-		}
-		err = c.Admin.CreateSubscription(ctx, topic, c.Args[1], at)
-		return hintOfTopic(created(c, "subscription", c.Args[1]+" of "+session.Short(topic.String()), err, mayExist))
-	})
+	cmd := s.AdminCommand("create TOPIC NAME", "Create a subscription, which keeps messages until they are consumed",
+		func(ctx context.Context, c session.Call) error {
+			topic, err := c.Topic(c.Args[0])
+			if err != nil {
+				return err
+			}
+			at := adminclient.Latest
+			if from == "earliest" {
+				at = adminclient.Earliest
+			}
+			err = c.Admin.CreateSubscription(ctx, topic, c.Args[1], at)
+			return hintOfTopic(created(c, "subscription", c.Args[1]+" of "+session.Short(topic.String()), err, mayExist))
+		})
 	cmd.Flags().Var(session.Choice(&from, "earliest", "latest"), "from", "the `POSITION` to begin at: earliest or latest")
 	session.CompleteWith(cmd, "from", "earliest", "latest")
 	addMayExist(cmd, &mayExist)
@@ -246,22 +263,25 @@ func (d destination) reset(ctx context.Context, admin *adminclient.Client, s sub
 
 func resetSubscription(s *session.Session) *cobra.Command {
 	var to string
-	cmd := s.AdminCommand("reset TOPIC SUBSCRIPTION", "Make a subscription go on at another time or message", func(ctx context.Context, c session.Call) error {
-		d, err := parseDestination(to, time.Now())
-		if err != nil {
-			return session.Fail(session.Usage, err, "--to is earliest, latest, a time such as 2h or 2026-01-31T14:00, or a message id such as 12:5.")
-		}
-		sub, err := change(ctx, c, func(s subscription) (string, error) {
-			if d.ofMessage && s.topic.Partitions > 0 {
-				return "", session.Fail(session.Usage, errors.New("a message id belongs to one partition"), "Name it, as in "+c.Args[0]+"-partition-0.")
+	cmd := s.AdminCommand("reset TOPIC SUBSCRIPTION", "Make a subscription go on at another time or message",
+		func(ctx context.Context, c session.Call) error {
+			d, err := parseDestination(to, time.Now())
+			if err != nil {
+				return session.Fail(session.Usage, err,
+					"--to is earliest, latest, a time such as 2h or 2026-01-31T14:00, or a message id such as 12:5.")
 			}
-			return fmt.Sprintf("This resets %s to %s. It never gets what is before, and gets again what is behind.", s, d.words), nil
-		}, func(s subscription) error { return d.reset(ctx, c.Admin, s) })
-		if err != nil {
-			return err
-		}
-		return moved(ctx, c, fmt.Sprintf("Reset %s to %s", sub, d.words))
-	})
+			sub, err := change(ctx, c, func(s subscription) (string, error) {
+				if d.ofMessage && s.topic.Partitions > 0 {
+					return "", session.Fail(session.Usage, errors.New("a message id belongs to one partition"),
+						"Name it, as in "+c.Args[0]+"-partition-0.")
+				}
+				return fmt.Sprintf("This resets %s to %s. It never gets what is before, and gets again what is behind.", s, d.words), nil
+			}, func(s subscription) error { return d.reset(ctx, c.Admin, s) })
+			if err != nil {
+				return err
+			}
+			return moved(ctx, c, fmt.Sprintf("Reset %s to %s", sub, d.words))
+		})
 	cmd.Long = "Moves a subscription forward or back. Only messages that retention or another subscription has kept can come again."
 	cmd.Example = "  geminga subscriptions reset orders billing --to 2h\n  geminga subscriptions reset orders billing --to earliest"
 	cmd.Flags().StringVar(&to, "to", "", "the `POSITION`: earliest, latest, how long ago, a date and time, or a message id")
@@ -277,9 +297,11 @@ func skipEntries(ctx context.Context, c session.Call) error {
 	sub, err := change(ctx, c, func(s subscription) (string, error) {
 		if s.topic.Partitions > 0 {
 			example := max(0, slices.IndexFunc(s.partitions, func(backlog int64) bool { return backlog > 0 }))
-			return "", session.Fail(session.Usage, errors.New("each partition has its own first entries"), fmt.Sprintf("Name one, as in %s-partition-%d.", c.Args[0], example))
+			return "", session.Fail(session.Usage, errors.New("each partition has its own first entries"),
+				fmt.Sprintf("Name one, as in %s-partition-%d.", c.Args[0], example))
 		}
-		return fmt.Sprintf("This acknowledges the first %s of %s, whose consumers never get them. A batch is one entry.", units.Plural(n, "entry"), s), nil
+		return fmt.Sprintf("This acknowledges the first %s of %s, whose consumers never get them. A batch is one entry.",
+			units.Plural(n, "entry"), s), nil
 	}, func(s subscription) error { return c.Admin.Skip(ctx, s.topic.Name, s.name, n) })
 	if err != nil {
 		return err
@@ -299,18 +321,20 @@ func clearBacklog(ctx context.Context, c session.Call) error {
 
 func deleteSubscription(s *session.Session) *cobra.Command {
 	var force bool
-	cmd := s.AdminCommand("delete TOPIC SUBSCRIPTION", "Delete a subscription with its backlog", func(ctx context.Context, c session.Call) error {
-		sub, err := change(ctx, c, func(s subscription) (string, error) {
-			return fmt.Sprintf("This deletes the subscription %s. Messages that only it keeps are deleted too.", s), nil
-		}, func(s subscription) error {
-			err := c.Admin.DeleteSubscription(ctx, s.topic.Name, s.name, force)
-			return session.HintOn(session.Conflict, err, "Stop its consumers, or add --force. Consumers that go on running may create it again.")
+	cmd := s.AdminCommand("delete TOPIC SUBSCRIPTION", "Delete a subscription with its backlog",
+		func(ctx context.Context, c session.Call) error {
+			sub, err := change(ctx, c, func(s subscription) (string, error) {
+				return fmt.Sprintf("This deletes the subscription %s. Messages that only it keeps are deleted too.", s), nil
+			}, func(s subscription) error {
+				err := c.Admin.DeleteSubscription(ctx, s.topic.Name, s.name, force)
+				return session.HintOn(session.Conflict, err,
+					"Stop its consumers, or add --force. Consumers that go on running may create it again.")
+			})
+			if err != nil {
+				return err
+			}
+			return c.Done("Deleted the subscription %s.", sub)
 		})
-		if err != nil {
-			return err
-		}
-		return c.Done("Deleted the subscription %s.", sub)
-	})
 	cmd.Flags().BoolVar(&force, "force", false, "disconnect its consumers")
 	return s.Destructive(cmd)
 }

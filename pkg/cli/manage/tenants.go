@@ -61,10 +61,12 @@ func showTenant(ctx context.Context, c session.Call) (err error) {
 		adminclient.Tenant
 		Namespaces []string `json:"namespaces"`
 	}{Name: c.Args[0]}
-	if v.Tenant, err = c.Admin.Tenant(ctx, v.Name); err != nil {
+	v.Tenant, err = c.Admin.Tenant(ctx, v.Name)
+	if err != nil {
 		return hintOfTenant(err)
 	}
-	if v.Namespaces, err = c.Admin.Namespaces(ctx, v.Name); err != nil {
+	v.Namespaces, err = c.Admin.Namespaces(ctx, v.Name)
+	if err != nil {
 		return err
 	}
 	return c.Show(v, func() {
@@ -76,7 +78,8 @@ func showTenant(ctx context.Context, c session.Call) (err error) {
 func createTenant(s *session.Session) *cobra.Command {
 	t, mayExist := adminclient.Tenant{}, false
 	cmd := s.AdminCommand("create NAME", "Create a tenant", func(ctx context.Context, c session.Call) (err error) {
-		if t.AllowedClusters, err = c.Admin.Clusters(ctx); err != nil {
+		t.AllowedClusters, err = c.Admin.Clusters(ctx)
+		if err != nil {
 			return err
 		}
 		return created(c, "tenant", c.Args[0], c.Admin.CreateTenant(ctx, c.Args[0], t), mayExist)
@@ -89,33 +92,36 @@ func createTenant(s *session.Session) *cobra.Command {
 
 func updateTenant(s *session.Session) *cobra.Command {
 	var add, remove, clusters []string
-	cmd := s.AdminCommand("update TENANT", "Add or remove admins of a tenant, or allow it other clusters", func(ctx context.Context, c session.Call) error {
-		if len(add)+len(remove)+len(clusters) == 0 {
-			return session.Invalidf("give --add-admin, --remove-admin or --add-cluster")
-		}
-		t, err := c.Admin.Tenant(ctx, c.Args[0])
-		if err != nil {
-			return hintOfTenant(err)
-		}
-		for _, role := range remove {
-			if !slices.Contains(t.AdminRoles, role) {
-				return session.Fail(session.NotFound, fmt.Errorf("%q is no admin of %s", role, c.Args[0]), "geminga tenants show "+c.Args[0]+" names its admins.")
+	cmd := s.AdminCommand("update TENANT", "Add or remove admins of a tenant, or allow it other clusters",
+		func(ctx context.Context, c session.Call) error {
+			if len(add)+len(remove)+len(clusters) == 0 {
+				return session.Invalidf("give --add-admin, --remove-admin or --add-cluster")
 			}
-		}
-		kept := slices.DeleteFunc(t.AdminRoles, func(role string) bool { return slices.Contains(remove, role) })
-		t.AdminRoles = append([]string{}, union(kept, add)...)
-		t.AllowedClusters = union(t.AllowedClusters, clusters)
-		if err := c.Admin.UpdateTenant(ctx, c.Args[0], t); err != nil {
-			return err
-		}
-		if len(add)+len(remove) == 0 {
-			return c.Done("The clusters that %s may use are: %s.", c.Args[0], strings.Join(t.AllowedClusters, ", "))
-		}
-		return c.Done("The admins of %s are: %s.", c.Args[0], cmp.Or(strings.Join(t.AdminRoles, ", "), "none"))
-	})
+			t, err := c.Admin.Tenant(ctx, c.Args[0])
+			if err != nil {
+				return hintOfTenant(err)
+			}
+			for _, role := range remove {
+				if !slices.Contains(t.AdminRoles, role) {
+					return session.Fail(session.NotFound, fmt.Errorf("%q is no admin of %s", role, c.Args[0]),
+						"geminga tenants show "+c.Args[0]+" names its admins.")
+				}
+			}
+			kept := slices.DeleteFunc(t.AdminRoles, func(role string) bool { return slices.Contains(remove, role) })
+			t.AdminRoles = append([]string{}, union(kept, add)...)
+			t.AllowedClusters = union(t.AllowedClusters, clusters)
+			if err := c.Admin.UpdateTenant(ctx, c.Args[0], t); err != nil {
+				return err
+			}
+			if len(add)+len(remove) == 0 {
+				return c.Done("The clusters that %s may use are: %s.", c.Args[0], strings.Join(t.AllowedClusters, ", "))
+			}
+			return c.Done("The admins of %s are: %s.", c.Args[0], cmp.Or(strings.Join(t.AdminRoles, ", "), "none"))
+		})
 	cmd.PreRunE = func(*cobra.Command, []string) error { return checkRoles(add) }
 	cmd.Flags().StringArrayVar(&add, "add-admin", nil, "a `ROLE` to add; can be repeated")
-	cmd.Flags().StringArrayVar(&clusters, "add-cluster", nil, "a `CLUSTER` that its namespaces may be replicated to; can be repeated")
+	cmd.Flags().StringArrayVar(&clusters, "add-cluster", nil,
+		"a `CLUSTER` that its namespaces may be replicated to; can be repeated")
 	cmd.Flags().StringArrayVar(&remove, "remove-admin", nil, "a `ROLE` to remove; can be repeated")
 	return cmd
 }
@@ -145,13 +151,15 @@ func deleteTenant(s *session.Session) *cobra.Command {
 				return err
 			}
 		}
-		if err := r.run(ctx, c, fmt.Sprintf("This deletes the tenant %s with %s.", tenant, units.Plural(len(names), "namespace"))); err != nil {
+		if err := r.run(ctx,
+			c, fmt.Sprintf("This deletes the tenant %s with %s.", tenant, units.Plural(len(names), "namespace"))); err != nil {
 			return err
 		}
 		if err := c.Admin.DeleteTenant(ctx, tenant); err != nil {
 			return err
 		}
-		return c.Done("Deleted the tenant %s, %s and %s.", tenant, units.Plural(len(names), "namespace"), units.Plural(len(r.topics), "topic"))
+		return c.Done("Deleted the tenant %s, %s and %s.", tenant, units.Plural(len(names), "namespace"),
+			units.Plural(len(r.topics), "topic"))
 	})
 	r.addFlags(cmd, "delete its namespaces and their topics too")
 	return s.Destructive(cmd)

@@ -28,7 +28,8 @@ func Topics(s *session.Session) *cobra.Command {
 		createTopics(s),
 		s.AdminCommand("grow TOPIC PARTITIONS", "Raise the number of partitions", growTopic),
 		s.AdminCommand("unload TOPIC", "Close a topic; its clients open it again", unloadTopic),
-		s.Destructive(s.AdminCommand("compact TOPIC", "Keep the latest message of each key, and wait until that is done", compactTopic)),
+		s.Destructive(s.AdminCommand("compact TOPIC",
+			"Keep the latest message of each key, and wait until that is done", compactTopic)),
 		s.Destructive(s.AdminCommand("truncate TOPIC", "Delete all messages, and keep the topic and its subscriptions", truncateTopic)),
 		deleteTopics(s))
 }
@@ -49,21 +50,22 @@ func hintOfTopic(err error) error {
 
 func listTopics(s *session.Session) *cobra.Command {
 	order := "name"
-	cmd := s.AdminCommand("list [WORD...]", "List topics with their rates, backlog and size", func(ctx context.Context, c session.Call) error {
-		filter, err := listFilter(c)
-		if err != nil {
-			return err
-		}
-		filter.Search, filter.Sort = strings.Join(c.Args, " "), session.TopicOrderTable[order]
-		list, err := c.Admin.TopicSummaries(ctx, filter)
-		if err != nil {
-			return err
-		}
-		c.Warn(list.Warnings...)
-		return c.Show(list.Items, func() {
-			c.Table(session.TopicHeader(), session.TopicRows(list.Items), "No topic was found. geminga topics create makes one.")
+	cmd := s.AdminCommand("list [WORD...]", "List topics with their rates, backlog and size",
+		func(ctx context.Context, c session.Call) error {
+			filter, err := listFilter(c)
+			if err != nil {
+				return err
+			}
+			filter.Search, filter.Sort = strings.Join(c.Args, " "), session.TopicOrderTable[order]
+			list, err := c.Admin.TopicSummaries(ctx, filter)
+			if err != nil {
+				return err
+			}
+			c.Warn(list.Warnings...)
+			return c.Show(list.Items, func() {
+				c.Table(session.TopicHeader(), session.TopicRows(list.Items), "No topic was found. geminga topics create makes one.")
+			})
 		})
-	})
 	cmd.Long = "Lists the topics of all namespaces, or with --namespace those of one, whose names contain all the words."
 	session.AddTopicOrder(cmd, &order)
 	return cmd
@@ -89,12 +91,14 @@ func showTopic(ctx context.Context, c session.Call) error {
 		return err
 	}
 	v := topicView{Producers: []adminclient.ClientStats{}}
-	if v.TopicDetail, err = c.Admin.TopicDetail(ctx, name); err != nil {
+	v.TopicDetail, err = c.Admin.TopicDetail(ctx, name)
+	if err != nil {
 		return hintOfTopic(err)
 	}
 	if v.Topic.Producers > 0 {
 		stats, err := c.Admin.Stats(ctx, adminclient.Topic{Name: name, Partitions: v.Topic.Partitions})
-		if v.Producers = append(v.Producers, stats.Publishers...); err != nil {
+		v.Producers = append(v.Producers, stats.Publishers...)
+		if err != nil {
 			v.Warnings = append(v.Warnings, "the producers are not known: "+err.Error())
 		}
 	}
@@ -266,7 +270,8 @@ func contents(ctx context.Context, c session.Call, t adminclient.Topic) ([]strin
 		units.Plural(len(stats.Publishers), "producer"))}
 	for _, name := range slices.Sorted(maps.Keys(stats.Subscriptions)) {
 		sub := stats.Subscriptions[name]
-		lines = append(lines, fmt.Sprintf("    %s: a backlog of %s, %s connected", name, backlogOf(sub), units.Plural(len(sub.Consumers), "consumer")))
+		lines = append(lines,
+			fmt.Sprintf("    %s: a backlog of %s, %s connected", name, backlogOf(sub), units.Plural(len(sub.Consumers), "consumer")))
 	}
 	return lines, err
 }
@@ -298,29 +303,32 @@ func truncateTopic(ctx context.Context, c session.Call) error {
 
 func deleteTopics(s *session.Session) *cobra.Command {
 	var force bool
-	cmd := s.AdminCommand("delete TOPIC...", "Delete topics with their messages and subscriptions", func(ctx context.Context, c session.Call) error {
-		topics, err := findTopics(ctx, c)
-		if err != nil {
-			return err
-		}
-		err = c.Confirm(ctx, func() ([]string, error) {
-			all := []string{"This deletes, with messages, subscriptions, schema, policies and permissions:"}
-			for _, t := range topics {
-				lines, err := contents(ctx, c, t)
-				if all = append(all, lines...); err != nil {
-					return nil, err
+	cmd := s.AdminCommand("delete TOPIC...", "Delete topics with their messages and subscriptions",
+		func(ctx context.Context, c session.Call) error {
+			topics, err := findTopics(ctx, c)
+			if err != nil {
+				return err
+			}
+			err = c.Confirm(ctx, func() ([]string, error) {
+				all := []string{"This deletes, with messages, subscriptions, schema, policies and permissions:"}
+				for _, t := range topics {
+					lines, err := contents(ctx, c, t)
+					all = append(all, lines...)
+					if err != nil {
+						return nil, err
+					}
+				}
+				return all, nil
+			})
+			for i := 0; err == nil && i < len(topics); i++ {
+				err = c.Wait("Deleting "+describeTopic(topics[i]), func() error { return c.Admin.DeleteTopic(ctx, topics[i], force) })
+				if err == nil {
+					err = c.Done("Deleted the topic %s.", describeTopic(topics[i]))
 				}
 			}
-			return all, nil
+			return session.HintOn(session.Conflict, err,
+				"Stop its clients, or add --force. Clients that go on running may create it again.")
 		})
-		for i := 0; err == nil && i < len(topics); i++ {
-			err = c.Wait("Deleting "+describeTopic(topics[i]), func() error { return c.Admin.DeleteTopic(ctx, topics[i], force) })
-			if err == nil {
-				err = c.Done("Deleted the topic %s.", describeTopic(topics[i]))
-			}
-		}
-		return session.HintOn(session.Conflict, err, "Stop its clients, or add --force. Clients that go on running may create it again.")
-	})
 	cmd.Flags().BoolVar(&force, "force", false, "disconnect producers and consumers")
 	return s.Destructive(cmd)
 }

@@ -94,12 +94,16 @@ func showTransaction(ctx context.Context, c session.Call) error {
 		return err
 	}
 	return c.Show(t, func() {
-		fields := []string{"Transaction", transactionID(&t), "State", strings.ToLower(t.Status), "Ended by", t.EndedBy, "Role", t.Owner, "Transactional id", t.TransactionalID}
+		fields := []string{
+			"Transaction", transactionID(&t), "State", strings.ToLower(t.Status), "Ended by", t.EndedBy, "Role", t.Owner,
+			"Transactional id", t.TransactionalID,
+		}
 		if t.Opened == 0 {
 			c.Out.Fields(fields...)
 			return
 		}
-		c.Out.Fields(append(fields, "Age", units.Age(time.Since(time.UnixMilli(t.Opened))), "Timeout", units.Duration(millis(t.TimeoutMillis)))...)
+		c.Out.Fields(append(fields, "Age", units.Age(time.Since(time.UnixMilli(t.Opened))), "Timeout",
+			units.Duration(millis(t.TimeoutMillis)))...)
 		c.Table([]string{"PARTICIPANT", "NAME", "POSITION"}, participants(&t), "It has no participants yet.")
 	})
 }

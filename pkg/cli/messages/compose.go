@@ -45,7 +45,8 @@ func (c *composer) prepare() error {
 func (c *composer) useSchema(schema *client.Schema) (err error) {
 	if schema != nil && schema.Type != pulsarpb.Schema_None {
 		c.takesText = schema.Type == pulsarpb.Schema_String
-		if c.codec, err = codecOf(schema); err != nil {
+		c.codec, err = codecOf(schema)
+		if err != nil {
 			return err
 		}
 	}

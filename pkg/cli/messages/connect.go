@@ -45,18 +45,28 @@ var refusalTable = map[pulsarpb.ServerError]struct {
 	code session.Code
 	hint string
 }{
-	pulsarpb.ServerError_AuthenticationError:  {session.Denied, ""},
-	pulsarpb.ServerError_AuthorizationError:   {session.Denied, ""},
-	pulsarpb.ServerError_TopicNotFound:        {session.NotFound, "geminga topics list shows the topics that exist, and geminga topics create makes one."},
+	pulsarpb.ServerError_AuthenticationError: {session.Denied, ""},
+	pulsarpb.ServerError_AuthorizationError:  {session.Denied, ""},
+	pulsarpb.ServerError_TopicNotFound: {
+		session.NotFound, "geminga topics list shows the topics that exist, and geminga topics create makes one.",
+	},
 	pulsarpb.ServerError_SubscriptionNotFound: {session.NotFound, "geminga subscriptions create makes it."},
 	pulsarpb.ServerError_InvalidTopicName:     {session.Usage, ""},
 	pulsarpb.ServerError_ConsumerBusy: {session.Conflict,
 		"geminga subscriptions show names its consumers. To join them, give their --type. To only look at messages, use geminga tail."},
-	pulsarpb.ServerError_ProducerBusy:                          {session.Conflict, "geminga topics show names its producers."},
-	pulsarpb.ServerError_ProducerFenced:                        {session.Conflict, "Another producer has the topic for itself: geminga topics show names it."},
-	pulsarpb.ServerError_TopicTerminatedError:                  {session.Conflict, "A terminated topic never takes a message again."},
-	pulsarpb.ServerError_IncompatibleSchema:                    {session.Conflict, "geminga schemas show prints the topic's schema."},
-	pulsarpb.ServerError_NotAllowedError:                       {session.Conflict, "geminga policies list shows the topic's limits."},
+	pulsarpb.ServerError_ProducerBusy: {session.Conflict, "geminga topics show names its producers."},
+	pulsarpb.ServerError_ProducerFenced: {
+		session.Conflict, "Another producer has the topic for itself: geminga topics show names it.",
+	},
+	pulsarpb.ServerError_TopicTerminatedError: {
+		session.Conflict, "A terminated topic never takes a message again.",
+	},
+	pulsarpb.ServerError_IncompatibleSchema: {
+		session.Conflict, "geminga schemas show prints the topic's schema.",
+	},
+	pulsarpb.ServerError_NotAllowedError: {
+		session.Conflict, "geminga policies list shows the topic's limits.",
+	},
 	pulsarpb.ServerError_ProducerBlockedQuotaExceededError:     {session.Conflict, quotaHint},
 	pulsarpb.ServerError_ProducerBlockedQuotaExceededException: {session.Conflict, quotaHint},
 }
@@ -74,7 +84,8 @@ func explain(err error) error {
 	}
 	switch {
 	case errors.Is(err, client.ErrUnreachable):
-		return session.Fail(session.Unreachable, err, "Check that the broker runs, and that --service-url, or else the broker's advertisedAddress, can be reached from here.")
+		return session.Fail(session.Unreachable, err,
+			"Check that the broker runs, and that --service-url, or else the broker's advertisedAddress, can be reached from here.")
 	case errors.Is(err, client.ErrTimeout):
 		return session.Fail(session.Unreachable, err, "geminga cluster status shows what is wrong, and --timeout waits longer.")
 	case errors.Is(err, client.ErrTooLarge), errors.Is(err, client.ErrBadOption):

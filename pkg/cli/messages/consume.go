@@ -51,8 +51,10 @@ func Consume(s *session.Session) *cobra.Command {
 	f.BoolVarP(&k.drain, "drain", "e", false, "stop when the backlog is empty")
 	f.BoolVar(&k.create, "create-topic", false, "create the topic if it is missing, and the broker lets clients do so")
 	f.Var(session.Duration(&k.idle), "idle", "stop when no message has come for this `DURATION`")
-	f.VarP(session.Choice(&k.kind, "exclusive", "shared", "failover", "key-shared"), "type", "t", "the subscription's `TYPE`: exclusive, shared, failover or key-shared")
-	f.Var(session.Choice(&k.from, "earliest", "latest"), "from", "the `POSITION` at which a new subscription begins: earliest or latest")
+	f.VarP(session.Choice(&k.kind, "exclusive", "shared", "failover", "key-shared"), "type", "t",
+		"the subscription's `TYPE`: exclusive, shared, failover or key-shared")
+	f.Var(session.Choice(&k.from, "earliest", "latest"), "from",
+		"the `POSITION` at which a new subscription begins: earliest or latest")
 	f.Var(&k.offset, "offset", "use no subscription, and begin at this one of Kafka's offsets, a `NUMBER`, in each partition")
 	f.Var(&k.partition, "partition", "read only the partition with this `NUMBER`")
 	session.CompleteWith(cmd, "type", "exclusive", "shared", "failover", "key-shared")
@@ -76,7 +78,8 @@ func Consume(s *session.Session) *cobra.Command {
 
 func (k *consumption) run(ctx context.Context, args []string) error {
 	return withTopic(ctx, k.Session, args[0], func(c connection) (err error) {
-		if c.topic, err = c.partition(ctx, k.partition); err != nil {
+		c.topic, err = c.partition(ctx, k.partition)
+		if err != nil {
 			return err
 		}
 		k.conn = c
@@ -86,12 +89,14 @@ func (k *consumption) run(ctx context.Context, args []string) error {
 		}
 		err = k.Wait("Connecting", func() (err error) {
 			k.consumer, err = c.Subscribe(ctx, client.ConsumerOptions{Topics: []string{c.topic.String()}, Subscription: args[1],
-				Type: subscriptionTypeTable[k.kind], Earliest: k.from == "earliest", QueueSize: int(min(cmp.Or(k.count, queueSize), queueSize)),
-				NoCreate: !k.create && c.topic.IsPersistent(), StopAtDamage: true})
+				Type: subscriptionTypeTable[k.kind], Earliest: k.from == "earliest",
+				QueueSize: int(min(cmp.Or(k.count, queueSize), queueSize)),
+				NoCreate:  !k.create && c.topic.IsPersistent(), StopAtDamage: true})
 			return err
 		})
 		if client.HasCode(err, pulsarpb.ServerError_TopicNotFound) && !k.create {
-			return session.Fail(session.NotFound, err, "geminga topics list shows the topics that exist. To wait for the first producer of a new one, add --create-topic.")
+			return session.Fail(session.NotFound, err,
+				"geminga topics list shows the topics that exist. To wait for the first producer of a new one, add --create-topic.")
 		} else if err != nil {
 			return err
 		}

@@ -38,7 +38,8 @@ type offsetReader struct {
 }
 
 func (r *offsetReader) run(ctx context.Context) (err error) {
-	if r.admin, err = r.Admin(); err != nil {
+	r.admin, err = r.Admin()
+	if err != nil {
 		return err
 	}
 	ranges, err := r.admin.OffsetRanges(ctx, r.conn.topic)

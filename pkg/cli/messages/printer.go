@@ -144,7 +144,8 @@ func (p *printer) addAt(ctx context.Context, m *client.Message, offset int64) er
 		p.pending.Write(c.key)
 		p.pending.Write(separator(p.keySeparator))
 	}
-	if !c.decoded || !bytes.ContainsAny(c.value, "\r\n") || json.Compact(&p.pending, c.value) != nil { // some clients indent their JSON
+	// some clients indent their JSON
+	if !c.decoded || !bytes.ContainsAny(c.value, "\r\n") || json.Compact(&p.pending, c.value) != nil {
 		p.pending.Write(c.value)
 	}
 	return p.pending.WriteByte('\n')
@@ -204,11 +205,13 @@ type jsonMessage struct {
 }
 
 func (p *printer) jsonOf(m *client.Message, c content) jsonMessage {
-	j := jsonMessage{Topic: p.conn.topic.Partitioned().String(), Partition: m.ID.Partition, ID: idOf(m.ID), PublishTime: m.PublishTime.UTC(),
-		EventTime: m.EventTime.UTC(), Producer: m.Producer, Offset: c.offset}
+	j := jsonMessage{Topic: p.conn.topic.Partitioned().String(), Partition: m.ID.Partition, ID: idOf(m.ID),
+		PublishTime: m.PublishTime.UTC(),
+		EventTime:   m.EventTime.UTC(), Producer: m.Producer, Offset: c.offset}
 	j.Properties, j.Headers = schemacodec.ShowProperties(m.PropertyList)
 	if m.HasKey {
-		if j.Key = new(string(c.key)); !utf8.Valid(c.key) {
+		j.Key = new(string(c.key))
+		if !utf8.Valid(c.key) {
 			j.Key, j.KeyEncoding = new(base64.StdEncoding.EncodeToString(c.key)), schemacodec.AsBase64
 		}
 	}

@@ -56,10 +56,12 @@ func Produce(s *session.Session) *cobra.Command {
 	f.Var(&p.partition, "partition", "send to the partition with this `NUMBER`, whatever the key")
 	p.encoding.AddFlag(cmd)
 	f.StringVar(&p.file, "file", "", "send all of this `FILE`, or with - all of standard input, as one message")
-	f.BoolVar(&p.raw, "raw", false, "send bytes as they are: use no schema, and keep empty lines, carriage returns and byte order marks")
+	f.BoolVar(&p.raw, "raw", false,
+		"send bytes as they are: use no schema, and keep empty lines, carriage returns and byte order marks")
 	f.Var(session.Duration(&p.delay), "delay", "shared subscriptions get the messages after this `DURATION`")
 	f.Uint16Var(&p.batch, "batch", 0, "the most `MESSAGES` in a batch (default 500 for lines without keys of their own, else 1)")
-	f.Var(session.Choice(&p.compression, "none", "lz4", "zlib", "zstd", "snappy"), "compression", "the `CODEC`: none, lz4, zlib, zstd or snappy")
+	f.Var(session.Choice(&p.compression, "none", "lz4", "zlib", "zstd", "snappy"), "compression",
+		"the `CODEC`: none, lz4, zlib, zstd or snappy")
 	session.CompleteWith(cmd, "compression", "none", "lz4", "zlib", "zstd", "snappy")
 	return cmd
 }
@@ -99,7 +101,8 @@ func (p *production) run(ctx context.Context, args []string) error {
 		return err
 	}
 	return withTopic(ctx, p.Session, args[0], func(c connection) (err error) {
-		if c.topic, err = c.partition(ctx, p.partition); err != nil {
+		c.topic, err = c.partition(ctx, p.partition)
+		if err != nil {
 			return err
 		}
 		producer, err := p.open(ctx, c)
@@ -141,7 +144,8 @@ func (p *production) open(ctx context.Context, c connection) (*client.Producer, 
 		return nil, err
 	}
 	// A Key_Shared subscription gives a whole batch to the consumer of one key.
-	if o.BatchMessages = int(p.batch); p.batch == 0 && p.lines && p.keySeparator == "" && !p.keyInValue() {
+	o.BatchMessages = int(p.batch)
+	if p.batch == 0 && p.lines && p.keySeparator == "" && !p.keyInValue() {
 		o.BatchMessages = defaultBatch
 	} else if p.batch == 1 {
 		o.BatchMessages = 0
@@ -172,7 +176,8 @@ func (p *production) sendAll(ctx context.Context, producer *client.Producer, nex
 			o.EmptyLines++
 		} else if err == nil {
 			err = p.send(sending, producer, text, func(id client.MessageID, err error) {
-				if p.receipts.add(number, id, err); err != nil {
+				p.receipts.add(number, id, err)
+				if err != nil {
 					stop(err)
 				}
 			})

@@ -26,7 +26,8 @@ func (r *receipts) add(number int64, id client.MessageID, err error) {
 		r.acknowledged, r.last = r.acknowledged+1, id
 		return
 	}
-	if r.failed = append(r.failed, number); r.cause == nil {
+	r.failed = append(r.failed, number)
+	if r.cause == nil {
 		r.cause = err
 	}
 }
@@ -52,7 +53,8 @@ type outcome struct {
 func (r *receipts) fill(o *outcome) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if o.Acknowledged = r.acknowledged; r.acknowledged > 0 {
+	o.Acknowledged = r.acknowledged
+	if r.acknowledged > 0 {
 		o.LastID = idOf(r.last)
 	}
 	slices.Sort(r.failed)

@@ -51,7 +51,8 @@ func Tail(s *session.Session) *cobra.Command {
 	t := &tailing{printer: printer{Session: s}}
 	cmd := s.Command("tail TOPIC", "Print the last messages, or follow new ones; acknowledges nothing", t.run)
 	cmd.Aliases = []string{"peek"}
-	cmd.Long = "Prints messages, decoded by the topic's schema. It acknowledges nothing, and creates no subscription and no topic.\n" +
+	cmd.Long = "Prints messages, decoded by the topic's schema. It acknowledges nothing, and creates no " +
+		"subscription and no topic.\n" +
 		"The stored messages of all partitions come in the order of their publish times,\n" +
 		"and with --offset, unless it follows, one partition after the other."
 	cmd.Example = "  geminga tail orders\n  geminga tail orders --since 15m --follow\n" +
@@ -86,10 +87,12 @@ func Tail(s *session.Session) *cobra.Command {
 
 func (t *tailing) run(ctx context.Context, args []string) error {
 	return withTopic(ctx, t.Session, args[0], func(c connection) (err error) {
-		if c.topic, err = c.partition(ctx, t.partition); err != nil {
+		c.topic, err = c.partition(ctx, t.partition)
+		if err != nil {
 			return err
 		}
-		if t.conn = c; !c.topic.IsPersistent() && !t.follow {
+		t.conn = c
+		if !c.topic.IsPersistent() && !t.follow {
 			return session.Fail(session.Usage, errors.New("a non-persistent topic stores no messages"), "Add --follow.")
 		}
 		if t.offset.given {
@@ -182,7 +185,9 @@ func (t *tailing) open(ctx context.Context, partitions int) error {
 	return g.Wait()
 }
 
-func (t *tailing) newReader(ctx context.Context, o client.ReaderOptions, name naming.TopicName, readers int) (*client.Consumer, error) {
+func (t *tailing) newReader(
+	ctx context.Context, o client.ReaderOptions, name naming.TopicName, readers int,
+) (*client.Consumer, error) {
 	o.Topics, o.NoCreate, o.QueueSize, o.QueueBytes = []string{name.String()}, true, max(10, queueSize/readers), 16<<20/readers
 	return t.conn.NewReader(ctx, o)
 }
@@ -223,7 +228,8 @@ func (p *part) seek(ctx context.Context, m adminclient.StoredMessage) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", adminclient.ErrBadAnswer, err)
 	}
-	if p.first, p.stored = id.Position, true; m.Chunks > 1 { // its other chunks lie before it, and have its time
+	p.first, p.stored = id.Position, true
+	if m.Chunks > 1 { // its other chunks lie before it, and have its time
 		return p.reader.SeekTime(ctx, time.UnixMilli(m.PublishTime))
 	}
 	return p.reader.Seek(ctx, id)
@@ -248,17 +254,20 @@ func (p *part) begin(ctx context.Context, follow bool) error {
 	return p.advance(ctx, follow)
 }
 
-// advance sets head to the next stored message, or to nil. When following, the first that is newer must not be lost, and is a head too.
+// advance sets head to the next stored message, or to nil. When following, the first that is newer must not be lost, and is a
+// head too.
 func (p *part) advance(ctx context.Context, follow bool) (err error) {
 	for p.head = nil; p.stored && p.head == nil; {
-		if p.stored, err = p.hasNext(ctx); err != nil || !p.stored {
+		p.stored, err = p.hasNext(ctx)
+		if err != nil || !p.stored {
 			return err
 		}
 		m, err := p.reader.Receive(ctx)
 		if err != nil {
 			return err
 		}
-		if p.stored = comparePositions(m.ID.Position, p.end) <= 0; (p.stored || follow) && comparePositions(m.ID.Position, p.first) >= 0 {
+		p.stored = comparePositions(m.ID.Position, p.end) <= 0
+		if (p.stored || follow) && comparePositions(m.ID.Position, p.first) >= 0 {
 			p.head = m
 		}
 	}
@@ -282,7 +291,9 @@ func (t *tailing) printStored(ctx context.Context, most int64) error {
 	var queue []*part // by the times of their heads
 	enqueue := func(p *part) {
 		if p.head != nil {
-			at, _ := slices.BinarySearchFunc(queue, p.head.PublishTime, func(q *part, at time.Time) int { return q.head.PublishTime.Compare(at) })
+			at, _ := slices.BinarySearchFunc(queue, p.head.PublishTime, func(q *part, at time.Time) int {
+				return q.head.PublishTime.Compare(at)
+			})
 			queue = slices.Insert(queue, at, p)
 		}
 	}
@@ -338,7 +349,8 @@ func (t *tailing) printNew(ctx context.Context) (err error) {
 	for err == nil && ctx.Err() == nil {
 		select {
 		case m := <-arrivals:
-			if err = t.print(ctx, m); due == nil {
+			err = t.print(ctx, m)
+			if due == nil {
 				due = time.After(flushDelay)
 			}
 		case <-due:
@@ -364,7 +376,8 @@ func (t *tailing) awaitPartitions(ctx context.Context, added func(*part)) error 
 		n, err := t.conn.Partitions(ctx, t.conn.topic.String())
 		for err == nil && have < n {
 			var reader *client.Consumer
-			if reader, err = t.newReader(ctx, client.ReaderOptions{Start: client.Earliest()}, t.conn.topic.WithPartition(have), n); err == nil {
+			reader, err = t.newReader(ctx, client.ReaderOptions{Start: client.Earliest()}, t.conn.topic.WithPartition(have), n)
+			if err == nil {
 				added(&part{reader: reader})
 				have++
 			}

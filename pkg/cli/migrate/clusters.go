@@ -23,7 +23,8 @@ func find(s *session.Session, name string) (c contexts.Context, err error) {
 		c, err = s.Contexts.Load(name)
 	}
 	if errors.Is(err, contexts.ErrNoContext) {
-		return c, session.Fail(session.NotFound, err, "Give a URL such as http://pulsar:8080, a client.conf, or one of geminga contexts list.")
+		return c, session.Fail(session.NotFound, err,
+			"Give a URL such as http://pulsar:8080, a client.conf, or one of geminga contexts list.")
 	}
 	if err == nil {
 		err = c.Check()
@@ -35,7 +36,8 @@ func find(s *session.Session, name string) (c contexts.Context, err error) {
 func connect(s *session.Session, c contexts.Context) (_ *adminclient.Client, err error) {
 	o := adminclient.Options{Timeout: s.Timeout, UserAgent: "geminga/" + s.Version, Idempotent: true}
 	o.URLs, _ = c.AdminURLs() // find has checked them
-	if o.TLS, err = c.TLS(); err != nil {
+	o.TLS, err = c.TLS()
+	if err != nil {
 		return nil, session.Invalid(err)
 	}
 	if c.Credentials.IsSet() {
@@ -45,7 +47,9 @@ func connect(s *session.Session, c contexts.Context) (_ *adminclient.Client, err
 }
 
 func brokersOf(s *session.Session, c contexts.Context, admin *adminclient.Client) migration.Connect {
-	return brokers.Cluster{Session: s, Context: c, Admin: func() (*adminclient.Client, error) { return admin, nil }, Replicator: true}.Connect
+	return brokers.Cluster{
+		Session: s, Context: c, Admin: func() (*adminclient.Client, error) { return admin, nil }, Replicator: true,
+	}.Connect
 }
 
 func hasTLS(c contexts.Context) bool { return strings.HasPrefix(strings.ToLower(c.URL), "https") }
@@ -101,7 +105,8 @@ func authentication(c contexts.Context) (plugin, parameters string, _ error) {
 	switch {
 	case c.Credentials.IsSet():
 		secret, err := c.Credentials.Data()
-		if user, password, _ := strings.Cut(secret, ":"); c.Credentials.Method() == "basic" {
+		user, password, _ := strings.Cut(secret, ":")
+		if c.Credentials.Method() == "basic" {
 			return "AuthenticationBasic", object(map[string]string{"userId": user, "password": password}), err
 		}
 		return "AuthenticationToken", "token:" + secret, err

@@ -33,9 +33,11 @@ type move struct {
 func Command(s *session.Session) *cobra.Command {
 	m := &move{Session: s, pause: 2 * time.Second, patience: 2 * time.Minute}
 	plan := m.command("plan", "Say what would be copied, and what Geminga lacks; changes nothing", m.plan)
-	plan.Long = "Reads both clusters, and says what would be copied, and what is in use on Pulsar that Geminga lacks.\nIt ends with code 6 if the move cannot begin."
+	plan.Long = "Reads both clusters, and says what would be copied, and what is in use on Pulsar that Geminga lacks.\nIt ends " +
+		"with code 6 if the move cannot begin."
 	copyAll := m.command("copy", "Copy everything, link the clusters, and wait until the backlog has arrived", m.copy)
-	copyAll.Flags().BoolVar(&m.follow, "follow", false, "go on copying what appears, and the positions of subscriptions, until the move ends")
+	copyAll.Flags().BoolVar(&m.follow, "follow", false,
+		"go on copying what appears, and the positions of subscriptions, until the move ends")
 	copyAll.Flags().BoolVar(&m.noWait, "no-wait", false, "end once the clusters are linked")
 	copyAll.MarkFlagsMutuallyExclusive("follow", "no-wait")
 	for _, cmd := range []*cobra.Command{plan, copyAll} {
@@ -43,7 +45,8 @@ func Command(s *session.Session) *cobra.Command {
 		cmd.Flags().StringVar(&m.toPulsar, "link-to-pulsar", "", "how Geminga's brokers reach Pulsar: a `CLUSTER` as for --from")
 	}
 	status := m.command("status", "Show what is under way, and whether clients can switch", m.status)
-	status.Flags().Var(session.Choice(&m.waitFor, "consumers", "producers", "finish"), "wait-for", "wait until a `STEP` is safe: consumers, producers or finish")
+	status.Flags().Var(session.Choice(&m.waitFor, "consumers", "producers", "finish"), "wait-for",
+		"wait until a `STEP` is safe: consumers, producers or finish")
 	session.CompleteWith(status, "wait-for", "consumers", "producers", "finish")
 	verify := m.command("verify", "Read both sides, and name each message that consumers on Geminga would not get", m.verify)
 	verify.Long = "Reads every topic on Pulsar and on Geminga, and compares the messages and the positions of the subscriptions.\n" +
@@ -79,7 +82,8 @@ func (m *move) command(name, short string, run func(context.Context) error) *cob
 		}
 		defer o.Pulsar.Close()
 		defer o.Geminga.Close()
-		if m.job, err = migration.Open(ctx, o); err != nil {
+		m.job, err = migration.Open(ctx, o)
+		if err != nil {
 			return explain(err)
 		}
 		defer m.job.Close()
@@ -94,13 +98,16 @@ func (m *move) options(c session.Call) (o migration.Options, err error) {
 		return o, err
 	}
 	target, _ := m.Target() // AdminCommand has checked it
-	if o.ToGeminga, err = link(m.Session, m.toGeminga, target.Context); err != nil {
+	o.ToGeminga, err = link(m.Session, m.toGeminga, target.Context)
+	if err != nil {
 		return o, err
 	}
-	if o.ToPulsar, err = link(m.Session, m.toPulsar, source); err != nil {
+	o.ToPulsar, err = link(m.Session, m.toPulsar, source)
+	if err != nil {
 		return o, err
 	}
-	if o.Geminga, err = connect(m.Session, target.Context); err != nil {
+	o.Geminga, err = connect(m.Session, target.Context)
+	if err != nil {
 		return o, err
 	}
 	o.Pulsar, err = connect(m.Session, source)
@@ -113,7 +120,8 @@ func explain(err error) error {
 	case errors.Is(err, migration.ErrBlocked):
 		return session.Fail(session.Conflict, err, "")
 	case errors.Is(err, migration.ErrKeys):
-		return session.Fail(session.Unreachable, err, "Nothing is lost: run copy again where the brokers of both clusters can be reached. --accept-gaps goes on without these keys.")
+		return session.Fail(session.Unreachable, err, "Nothing is lost: run copy again where the brokers of both clusters can be "+
+			"reached. --accept-gaps goes on without these keys.")
 	case errors.Is(err, migration.ErrUnderWay):
 		return session.Fail(session.Conflict, err, "geminga migrate status shows what is under way, and verify what Geminga lacks.")
 	case errors.Is(err, migration.ErrStalled):
@@ -123,7 +131,8 @@ func explain(err error) error {
 	case errors.Is(err, migration.ErrNoMove):
 		return session.Fail(session.NotFound, err, "geminga migrate copy begins one.")
 	}
-	err = session.HintOn(session.Denied, err, "A move needs a superuser on both sides. --from takes a context or a client.conf with Pulsar's credentials.")
+	err = session.HintOn(session.Denied, err,
+		"A move needs a superuser on both sides. --from takes a context or a client.conf with Pulsar's credentials.")
 	return session.HintOn(session.Unreachable, err, "Check the address, and run the command again: it goes on where it has stopped.")
 }
 
@@ -145,7 +154,8 @@ func (m *move) busy() (stop func()) {
 func (m *move) plan(ctx context.Context) error {
 	stop := m.busy()
 	plan, err := m.job.Plan(ctx)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	if err := m.Show(plan, func() { printPlan(m.Out, plan) }); err != nil {
@@ -176,7 +186,8 @@ func (m *move) copy(ctx context.Context) error {
 		return err
 	}
 	status, err := m.job.Status(ctx)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	return m.Show(status, func() { printStatus(m.Out, status) })
@@ -220,7 +231,8 @@ func (m *move) verify(ctx context.Context) error {
 	stop := m.busy()
 	began := time.Now()
 	report, err := m.job.Verify(ctx)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	if err := m.Show(report, func() { printReport(m.Out, report, time.Since(began)) }); err != nil || report.Complete {
@@ -233,7 +245,9 @@ func (m *move) verify(ctx context.Context) error {
 		"Do not switch Pulsar off. -o json names more entries of each gap.")
 }
 
-func (m *move) await(ctx context.Context, look func(context.Context) (migration.Status, error), done func(migration.Progress) bool) (migration.Status, error) {
+func (m *move) await(
+	ctx context.Context, look func(context.Context) (migration.Status, error), done func(migration.Progress) bool,
+) (migration.Status, error) {
 	return m.job.Await(ctx, look, func(s migration.Status) bool {
 		m.latest.Store(&s.Total)
 		return done(s.Total)
@@ -249,13 +263,15 @@ func (m *move) status(ctx context.Context) error {
 	if err == nil && !safe(status.Total) {
 		status, err = m.await(ctx, m.job.Status, func(p migration.Progress) bool { return safe(p) || p.Arrived && !p.SwitchConsumers })
 	}
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	if err := m.Show(status, func() { printStatus(m.Out, status) }); err != nil || safe(status.Total) {
 		return err
 	}
-	return session.Fail(session.Conflict, errors.New("the move has gaps, which waiting does not close"), "Close them, or add --accept-gaps.")
+	return session.Fail(session.Conflict, errors.New("the move has gaps, which waiting does not close"),
+		"Close them, or add --accept-gaps.")
 }
 
 func (m *move) finish(ctx context.Context) error {
@@ -266,7 +282,8 @@ func (m *move) finish(ctx context.Context) error {
 
 func (m *move) cancel(ctx context.Context) error {
 	return m.end(ctx, m.job.Cancel, "Cancelled", "Pulsar has its policies again, and Geminga keeps its copy until you delete it.",
-		"This stops replication in both directions. Pulsar's TTL, quotas and expiry then apply again, and delete what they do not keep.")
+		"This stops replication in both directions. Pulsar's TTL, quotas and expiry then apply again, and delete "+
+			"what they do not keep.")
 }
 
 func (m *move) end(
@@ -280,7 +297,8 @@ func (m *move) end(
 	}
 	stop := m.busy()
 	ending, err := end(ctx, m.force)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	if len(ending.Namespaces) == 0 {

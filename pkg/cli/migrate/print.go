@@ -15,11 +15,14 @@ func printPlan(out *terminal.Stream, plan migration.Plan) {
 	out.Fields("From", plan.Pulsar+", Pulsar "+plan.Version+at(plan.ToPulsar), "To", plan.Geminga+at(plan.ToGeminga))
 	var rows [][]string
 	for _, n := range plan.Namespaces {
-		rows = append(rows, []string{n.Name, units.Count(n.Topics), units.Count(n.Partitions), units.Count(n.Subscriptions), units.Count(n.Schemas),
-			units.Count(n.Policies), units.Count(n.Permissions), units.Count(n.Entries), units.RoughSize(n.Bytes)})
+		rows = append(rows,
+			[]string{n.Name, units.Count(n.Topics), units.Count(n.Partitions), units.Count(n.Subscriptions), units.Count(n.Schemas),
+				units.Count(n.Policies), units.Count(n.Permissions), units.Count(n.Entries), units.RoughSize(n.Bytes)})
 	}
 	out.Line("")
-	out.Table([]string{"NAMESPACE", ">TOPICS", ">PARTITIONS", ">SUBSCRIPTIONS", ">SCHEMAS", ">POLICIES", ">PERMISSIONS", ">ENTRIES", ">STORED"}, rows)
+	out.Table([]string{
+		"NAMESPACE", ">TOPICS", ">PARTITIONS", ">SUBSCRIPTIONS", ">SCHEMAS", ">POLICIES", ">PERMISSIONS", ">ENTRIES", ">STORED",
+	}, rows)
 	printFindings(out, plan.Findings)
 }
 

@@ -32,7 +32,8 @@ type status struct {
 func showStatus(ctx context.Context, c session.Call) error {
 	var st status
 	err := c.Wait("Asking the brokers", func() (err error) {
-		if st.Overview, err = c.Admin.Overview(ctx, true); err != nil {
+		st.Overview, err = c.Admin.Overview(ctx, true)
+		if err != nil {
 			return err
 		}
 		who, err := c.Admin.Session(ctx)
@@ -100,7 +101,10 @@ func (st status) print(out *terminal.Stream) {
 			if b.Leaving {
 				state += ",leaving"
 			}
-			rows = append(rows, []string{b.ID, state, b.Address, units.Count(b.Groups), units.Count(b.Leads), units.RoughSize(b.StoredBytes), units.RoughSize(b.RoomBytes)})
+			rows = append(rows, []string{
+				b.ID, state, b.Address, units.Count(b.Groups), units.Count(b.Leads), units.RoughSize(b.StoredBytes),
+				units.RoughSize(b.RoomBytes),
+			})
 		}
 		out.Line("")
 		out.Table([]string{"BOOKIE", "STATE", "ADDRESS", ">GROUPS", ">LEADS", ">STORED", ">ROOM"}, rows)
@@ -142,8 +146,10 @@ func printBrokers(out *terminal.Stream, o adminclient.Overview) {
 		if !b.Ready {
 			state = "not-ready"
 		}
-		rows = append(rows, []string{b.Name, state, units.Age(time.Duration(o.Time-b.StartedAt) * time.Millisecond), fmt.Sprintf("%.2f/%g", b.CPUCores, b.Cores),
-			units.RoughSize(b.MemoryBytes), units.Count(b.Topics), units.Count(b.Connections), units.Rate(b.MsgRateIn), units.Rate(b.MsgRateOut)})
+		rows = append(rows, []string{b.Name, state, units.Age(time.Duration(o.Time-b.StartedAt) * time.Millisecond),
+			fmt.Sprintf("%.2f/%g", b.CPUCores, b.Cores),
+			units.RoughSize(b.MemoryBytes), units.Count(b.Topics), units.Count(b.Connections), units.Rate(b.MsgRateIn),
+			units.Rate(b.MsgRateOut)})
 	}
 	out.Table([]string{"BROKER", "STATE", ">UP", ">CORES", ">MEMORY", ">TOPICS", ">CONNECTIONS", ">IN/s", ">OUT/s"}, rows)
 }

@@ -80,11 +80,14 @@ func (t *top) run(ctx context.Context, c session.Call) error {
 
 // collect asks for fresh figures only the first time: the broker then decides how often it can afford them.
 func (t *top) collect(ctx context.Context, c session.Call, topics int, first bool) (f frame, err error) {
-	if f.Overview, err = c.Admin.Overview(ctx, first); err != nil {
+	f.Overview, err = c.Admin.Overview(ctx, first)
+	if err != nil {
 		return f, err
 	}
 	namespace := c.Flags().Given.Namespace
-	busy, err := c.Admin.TopicSummaries(ctx, adminclient.Filter{Namespace: namespace, Sort: session.TopicOrderTable[t.order], Limit: topics})
+	busy, err := c.Admin.TopicSummaries(ctx, adminclient.Filter{
+		Namespace: namespace, Sort: session.TopicOrderTable[t.order], Limit: topics,
+	})
 	if err != nil {
 		return f, err
 	}

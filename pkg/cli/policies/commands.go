@@ -15,7 +15,8 @@ import (
 
 // Command returns the commands for policies.
 func Command(s *session.Session) *cobra.Command {
-	list := s.AdminCommand("list TOPIC|NAMESPACE [POLICY...]", "List the policies in force, and the level that each comes from", listPolicies)
+	list := s.AdminCommand("list TOPIC|NAMESPACE [POLICY...]",
+		"List the policies in force, and the level that each comes from", listPolicies)
 	list.Aliases = []string{"get"}
 	set := s.AdminCommand("set TOPIC|NAMESPACE POLICY VALUE...", "Set a policy of a namespace or topic", setPolicy)
 	set.Long = "Sets a policy. Parts that are left out keep the values in force, and the first part needs no name.\n" +
@@ -24,7 +25,8 @@ func Command(s *session.Session) *cobra.Command {
 	for _, p := range all() {
 		set.Long += "\n  " + p.name + " " + p.form() + "\n      " + p.doc
 	}
-	set.Example = "  geminga policies set acme/shop retention time=7d size=10GiB\n  geminga policies set acme/shop/orders message-ttl 1h"
+	set.Example = "  geminga policies set acme/shop retention time=7d size=10GiB\n  geminga policies set " +
+		"acme/shop/orders message-ttl 1h"
 	unset := s.AdminCommand("unset TOPIC|NAMESPACE POLICY", "Remove a policy, so that the level above counts again", unsetPolicy)
 	for _, cmd := range []*cobra.Command{list, set, unset} {
 		scopes := cmd.ValidArgsFunction
@@ -42,7 +44,8 @@ func Command(s *session.Session) *cobra.Command {
 			return names, cobra.ShellCompDirectiveNoFileComp
 		}
 	}
-	return session.Group("policies", "Show and set retention, quotas, rates and limits", list, s.Destructive(set), s.Destructive(unset))
+	return session.Group("policies", "Show and set retention, quotas, rates and limits", list, s.Destructive(set),
+		s.Destructive(unset))
 }
 
 func completeValue(name, typed string) (words []string, _ cobra.ShellCompDirective) {
@@ -51,7 +54,8 @@ func completeValue(name, typed string) (words []string, _ cobra.ShellCompDirecti
 		return p.parts[0].words, cobra.ShellCompDirectiveNoFileComp
 	}
 	for _, part := range p.parts {
-		if words = append(words, part.name+"="); strings.HasPrefix(typed, part.name+"=") {
+		words = append(words, part.name+"=")
+		if strings.HasPrefix(typed, part.name+"=") {
 			words = nil
 			for _, word := range part.words {
 				words = append(words, part.name+"="+word)
@@ -68,7 +72,8 @@ func named(name string) (policy, error) {
 	if i := slices.IndexFunc(table, func(p policy) bool { return p.name == name || strings.EqualFold(p.route, name) }); i >= 0 {
 		return table[i], nil
 	}
-	return policy{}, session.Fail(session.Usage, fmt.Errorf("there is no policy %q", name), "geminga policies set --help lists them.")
+	return policy{}, session.Fail(session.Usage, fmt.Errorf("there is no policy %q", name),
+		"geminga policies set --help lists them.")
 }
 
 func read(ctx context.Context, c session.Call) (adminclient.Scope, []adminclient.Policy, error) {
@@ -126,11 +131,13 @@ type setting struct {
 }
 
 func find(ctx context.Context, c session.Call) (s setting, err error) {
-	if s.policy, err = named(c.Args[1]); err != nil {
+	s.policy, err = named(c.Args[1])
+	if err != nil {
 		return s, err
 	}
 	var inForce []adminclient.Policy
-	if s.scope, inForce, err = read(ctx, c); err != nil {
+	s.scope, inForce, err = read(ctx, c)
+	if err != nil {
 		return s, err
 	}
 	i := slices.IndexFunc(inForce, func(f adminclient.Policy) bool { return f.Name == s.route && f.Path != "" })

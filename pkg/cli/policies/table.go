@@ -43,14 +43,18 @@ func storagePolicies() []policy {
 	const minutes, mb = "retentionTimeInMinutes", "retentionSizeInMB"
 	quota := func(name, route, doc string, limit part) policy {
 		return policy{name: name, route: route, doc: doc, defaults: `{"limitSize":-1,"limitTime":-1,"policy":"producer_request_hold"}`,
-			parts:    []part{limit, choice("action", "policy", "hold", "producer_request_hold", "refuse", "producer_exception", "evict", evict)},
+			parts: []part{
+				limit, choice("action", "policy", "hold", "producer_request_hold", "refuse", "producer_exception", "evict", evict),
+			},
 			complete: func(v value, _ map[string]bool) { delete(v, "limit") }, // the older name of limitSize
 			loses:    "The oldest messages of larger or older backlogs are acknowledged, and their consumers never get them.",
 			bounds:   func(v value) []float64 { return []float64{bound(v, limit.field, v["policy"] == evict)} }}
 	}
 	return []policy{
 		{name: "retention", route: "retention", doc: "how long and how much is kept that no subscription needs",
-			parts:    []part{duration("time", minutes, time.Minute).or("unlimited", -1).withZero(), size("size", mb, 1<<20).or("unlimited", -1).withZero()},
+			parts: []part{
+				duration("time", minutes, time.Minute).or("unlimited", -1).withZero(), size("size", mb, 1<<20).or("unlimited", -1).withZero(),
+			},
 			defaults: `{"` + minutes + `":0,"` + mb + `":0}`, off: `{"` + minutes + `":0,"` + mb + `":0}`,
 			complete: func(v value, given map[string]bool) { // 0 in one of them would keep nothing
 				for field, other := range map[string]string{minutes: mb, mb: minutes} {
@@ -71,8 +75,10 @@ func storagePolicies() []policy {
 		{name: "message-ttl", route: "messageTTL", doc: "the age at which a message is acknowledged for all subscriptions",
 			parts: []part{duration("", "", time.Second).or("off", 0)},
 			loses: "Older messages are acknowledged for all subscriptions, whose consumers never get them.", bounds: onlyBound},
-		quota("backlog-size", "backlogQuota", "the largest backlog, and what happens beyond", size("limit", "limitSize", 1).or("unlimited", -1)),
-		quota("backlog-age", "backlogQuotaByAge", "the oldest backlog, and what happens beyond", duration("limit", "limitTime", time.Second).or("unlimited", -1)),
+		quota("backlog-size", "backlogQuota", "the largest backlog, and what happens beyond",
+			size("limit", "limitSize", 1).or("unlimited", -1)),
+		quota("backlog-age", "backlogQuotaByAge", "the oldest backlog, and what happens beyond",
+			duration("limit", "limitTime", time.Second).or("unlimited", -1)),
 		{name: "subscription-expiration", route: "subscriptionExpirationTime", doc: "when an unused subscription is deleted",
 			parts: []part{duration("", "", time.Minute).or("off", 0)},
 			loses: "Subscriptions that have had no consumer for that long are deleted with their backlogs.", bounds: onlyBound},
@@ -92,7 +98,8 @@ func inactiveTopics() policy {
 		bounds: func(v value) []float64 {
 			b := []float64{math.Inf(1), math.Inf(1)}
 			if v["deleteWhileInactive"] == true {
-				if b[0] = float64(v.number(after)); v[mode] == caughtUp {
+				b[0] = float64(v.number(after))
+				if v[mode] == caughtUp {
 					b[1] = b[0]
 				}
 			}
@@ -102,8 +109,10 @@ func inactiveTopics() policy {
 
 func limitPolicies() []policy {
 	dispatch := func(name, route, doc string) policy {
-		return policy{name: name, route: route, doc: doc, defaults: `{"dispatchThrottlingRateInMsg":-1,"dispatchThrottlingRateInByte":-1,"ratePeriodInSecond":1}`,
-			parts: []part{count("messages", "dispatchThrottlingRateInMsg").or("unlimited", -1), size("bytes", "dispatchThrottlingRateInByte", 1).or("unlimited", -1),
+		return policy{name: name, route: route, doc: doc,
+			defaults: `{"dispatchThrottlingRateInMsg":-1,"dispatchThrottlingRateInByte":-1,"ratePeriodInSecond":1}`,
+			parts: []part{count("messages", "dispatchThrottlingRateInMsg").or("unlimited", -1),
+				size("bytes", "dispatchThrottlingRateInByte", 1).or("unlimited", -1),
 				duration("per", "ratePeriodInSecond", time.Second), toggle("beyond-publishing", "relativeToPublishRate").quiet()}}
 	}
 	most := func(name, route, doc string) policy {
@@ -111,12 +120,18 @@ func limitPolicies() []policy {
 	}
 	return []policy{
 		{name: "publish-rate", route: "publishRate", doc: "messages and bytes a second into each topic or partition", defaults: `{}`,
-			parts: []part{count("messages", "publishThrottlingRateInMsg").or("unlimited", -1), size("bytes", "publishThrottlingRateInByte", 1).or("unlimited", -1)}},
+			parts: []part{
+				count("messages", "publishThrottlingRateInMsg").or("unlimited", -1),
+				size("bytes", "publishThrottlingRateInByte", 1).or("unlimited", -1),
+			}},
 		dispatch("dispatch-rate", "dispatchRate", "messages and bytes out of each topic or partition"),
 		dispatch("subscription-dispatch-rate", "subscriptionDispatchRate", "messages and bytes to each subscription"),
 		dispatch("replicator-dispatch-rate", "replicatorDispatchRate", "messages and bytes to each other cluster"),
-		{name: "subscribe-rate", route: "subscribeRate", doc: "how often one consumer may subscribe", defaults: `{"ratePeriodInSecond":30}`,
-			parts: []part{count("times", "subscribeThrottlingRatePerConsumer").or("unlimited", -1), duration("per", "ratePeriodInSecond", time.Second)}},
+		{name: "subscribe-rate", route: "subscribeRate", doc: "how often one consumer may subscribe",
+			defaults: `{"ratePeriodInSecond":30}`,
+			parts: []part{
+				count("times", "subscribeThrottlingRatePerConsumer").or("unlimited", -1), duration("per", "ratePeriodInSecond", time.Second),
+			}},
 		most("max-topics", "maxTopicsPerNamespace", "most persistent topics of a namespace, each partition counted"),
 		most("max-producers", "maxProducersPerTopic", "most producers of a topic"),
 		most("max-consumers", "maxConsumersPerTopic", "most consumers of a topic"),
@@ -124,7 +139,10 @@ func limitPolicies() []policy {
 		most("max-subscriptions", "maxSubscriptionsPerTopic", "most subscriptions of a topic"),
 		most("max-unacked-per-consumer", "maxUnackedMessagesPerConsumer", "most unacknowledged messages of a consumer"),
 		most("max-unacked-per-subscription", "maxUnackedMessagesPerSubscription", "most unacknowledged messages of a subscription"),
-		{name: "max-message-size", route: "maxMessageSize", doc: "the largest message or batch of a topic", parts: []part{size("", "", 1).or("off", 0)}},
+		{
+			name: "max-message-size", route: "maxMessageSize", doc: "the largest message or batch of a topic",
+			parts: []part{size("", "", 1).or("off", 0)},
+		},
 	}
 }
 
@@ -132,15 +150,24 @@ func clientPolicies() []policy {
 	onOff := func(name, route, doc string) policy {
 		return policy{name: name, route: route, doc: doc, parts: []part{toggle("", "")}}
 	}
-	strategies := []string{"ALWAYS_COMPATIBLE", "ALWAYS_INCOMPATIBLE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"}
+	strategies := []string{
+		"ALWAYS_COMPATIBLE", "ALWAYS_INCOMPATIBLE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE",
+		"FULL", "FULL_TRANSITIVE",
+	}
 	return []policy{
 		onOff("deduplication", "deduplication", "whether resent messages are stored only once"),
-		{name: "deduplication-snapshot-interval", route: "deduplicationSnapshotInterval", doc: "the time between two snapshots of sequence ids",
+		{name: "deduplication-snapshot-interval", route: "deduplicationSnapshotInterval",
+			doc:   "the time between two snapshots of sequence ids",
 			parts: []part{duration("", "", time.Second).or("off", 0)}},
-		{name: "delayed-delivery", route: "delayedDelivery", doc: "whether messages wait for their time, how exactly, and how long at most", defaults: `{"active":true}`,
-			parts: []part{toggle("active", "active"), duration("tick", "tickTime", time.Millisecond), duration("max", "maxDeliveryDelayInMillis", time.Millisecond).or("unlimited", 0)}},
-		{name: "auto-topic-creation", route: "autoTopicCreation", doc: "whether clients create topics, and with how many partitions", defaults: `{"allowAutoTopicCreation":true}`,
-			parts: []part{toggle("allow", "allowAutoTopicCreation"), count("partitions", "defaultNumPartitions").or("none", 0)},
+		{name: "delayed-delivery", route: "delayedDelivery",
+			doc: "whether messages wait for their time, how exactly, and how long at most", defaults: `{"active":true}`,
+			parts: []part{
+				toggle("active", "active"), duration("tick", "tickTime", time.Millisecond),
+				duration("max", "maxDeliveryDelayInMillis", time.Millisecond).or("unlimited", 0),
+			}},
+		{name: "auto-topic-creation", route: "autoTopicCreation", doc: "whether clients create topics, and with how many partitions",
+			defaults: `{"allowAutoTopicCreation":true}`,
+			parts:    []part{toggle("allow", "allowAutoTopicCreation"), count("partitions", "defaultNumPartitions").or("none", 0)},
 			complete: func(v value, given map[string]bool) {
 				if v.number("defaultNumPartitions") > 0 && (given["defaultNumPartitions"] || v["topicType"] == partitioned) {
 					v["topicType"] = partitioned
@@ -149,13 +176,20 @@ func clientPolicies() []policy {
 				v["topicType"] = "non-partitioned"
 				delete(v, "defaultNumPartitions")
 			}},
-		{name: "auto-subscription-creation", route: "autoSubscriptionCreation", doc: "whether clients create durable subscriptions", defaults: `{}`,
+		{name: "auto-subscription-creation", route: "autoSubscriptionCreation",
+			doc: "whether clients create durable subscriptions", defaults: `{}`,
 			parts: []part{toggle("allow", "allowAutoSubscriptionCreation")}},
 		{name: "subscription-types", route: "subscriptionTypesEnabled", doc: "the types that consumers may subscribe with",
 			parts: []part{words("Exclusive", "Shared", "Failover", "Key_Shared").many()}},
-		{name: "subscription-auth-mode", route: "subscriptionAuthMode", doc: "with prefix, a subscription's name must begin with the role", parts: []part{words("None", "Prefix")}},
+		{
+			name: "subscription-auth-mode", route: "subscriptionAuthMode",
+			doc: "with prefix, a subscription's name must begin with the role", parts: []part{words("None", "Prefix")},
+		},
 		onOff("encryption-required", "encryptionRequired", "whether producers must encrypt"),
-		{name: "schema-compatibility", route: "schemaCompatibilityStrategy", doc: "how a schema may change", parts: []part{words(strategies...)}},
+		{
+			name: "schema-compatibility", route: "schemaCompatibilityStrategy", doc: "how a schema may change",
+			parts: []part{words(strategies...)},
+		},
 		onOff("schema-auto-update", "isAllowAutoUpdateSchema", "whether clients may add schemas"),
 		onOff("schema-validation", "schemaValidationEnforced", "whether producers need a schema where the topic has one"),
 	}

@@ -19,16 +19,17 @@ func Clusters(s *session.Session) *cobra.Command {
 	group := session.Group("clusters", "Register the other clusters that messages may be replicated to",
 		s.AdminCommand("list", "List the clusters and their addresses, without credentials", listClusters),
 		setCluster(s),
-		s.AdminCommand("delete CLUSTER", "Forget a cluster that nothing is replicated to", func(ctx context.Context, c session.Call) error {
-			err := c.Admin.DeleteCluster(ctx, c.Args[0])
-			if adminclient.StatusOf(err) == http.StatusPreconditionFailed {
-				return session.Fail(session.Conflict, err, "geminga replication remove takes a cluster off a namespace or a topic.")
-			}
-			if err != nil {
-				return err
-			}
-			return c.Done("Deleted the cluster %s.", c.Args[0])
-		}))
+		s.AdminCommand("delete CLUSTER", "Forget a cluster that nothing is replicated to",
+			func(ctx context.Context, c session.Call) error {
+				err := c.Admin.DeleteCluster(ctx, c.Args[0])
+				if adminclient.StatusOf(err) == http.StatusPreconditionFailed {
+					return session.Fail(session.Conflict, err, "geminga replication remove takes a cluster off a namespace or a topic.")
+				}
+				if err != nil {
+					return err
+				}
+				return c.Done("Deleted the cluster %s.", c.Args[0])
+			}))
 	group.Aliases = nil // "cluster" is another command
 	return group
 }
@@ -62,7 +63,9 @@ func listClusters(ctx context.Context, c session.Call) error {
 			return value
 		}
 		plugin := text("authenticationPlugin")
-		k := cluster{name, name == who.Cluster, text("brokerServiceUrl"), text("serviceUrl"), plugin[strings.LastIndexByte(plugin, '.')+1:]}
+		k := cluster{
+			name, name == who.Cluster, text("brokerServiceUrl"), text("serviceUrl"), plugin[strings.LastIndexByte(plugin, '.')+1:],
+		}
 		if k.Own {
 			name += " (this one)"
 		}
@@ -76,30 +79,34 @@ type clusterFlags struct{ brokers, web, listener, trust, tokenFile string }
 
 func setCluster(s *session.Session) *cobra.Command {
 	var f clusterFlags
-	cmd := s.AdminCommand("set CLUSTER", "Register a cluster under its own clusterName, or change its record", func(ctx context.Context, c session.Call) error {
-		name, store := c.Args[0], c.Admin.UpdateCluster
-		data, err := c.Admin.Cluster(ctx, name)
-		if adminclient.IsNotFound(err) {
-			if data, store, err = (adminclient.ClusterData{}), c.Admin.CreateCluster, nil; f.brokers == "" {
-				return session.Invalidf("a new cluster needs --brokers")
+	cmd := s.AdminCommand("set CLUSTER", "Register a cluster under its own clusterName, or change its record",
+		func(ctx context.Context, c session.Call) error {
+			name, store := c.Args[0], c.Admin.UpdateCluster
+			data, err := c.Admin.Cluster(ctx, name)
+			if adminclient.IsNotFound(err) {
+				data, store, err = (adminclient.ClusterData{}), c.Admin.CreateCluster, nil
+				if f.brokers == "" {
+					return session.Invalidf("a new cluster needs --brokers")
+				}
 			}
-		}
-		if err == nil {
-			err = f.apply(ctx, c, data)
-		}
-		if err == nil {
-			err = store(ctx, name, data)
-		}
-		if err != nil {
-			return err
-		}
-		return c.Done("Registered the cluster %s.", name)
-	})
+			if err == nil {
+				err = f.apply(ctx, c, data)
+			}
+			if err == nil {
+				err = store(ctx, name, data)
+			}
+			if err != nil {
+				return err
+			}
+			return c.Done("Registered the cluster %s.", name)
+		})
 	cmd.Example = "  geminga clusters set west --brokers pulsar://west:6650 --admin http://west:8080"
 	cmd.Flags().StringVar(&f.brokers, "brokers", "", "the `URL` of its brokers: pulsar://host:port,host:port or pulsar+ssl://…")
 	cmd.Flags().StringVar(&f.web, "admin", "", "the `URL` of its admin API, by which topics and partitions are created there")
-	cmd.Flags().StringVar(&f.listener, "brokers-listener", "", "the `NAME` of the listener whose addresses its lookups are to answer")
-	cmd.Flags().StringVar(&f.trust, "brokers-ca", "", "`PATH`, on this cluster's brokers, of a PEM file with the CAs of its certificates")
+	cmd.Flags().StringVar(&f.listener, "brokers-listener", "",
+		"the `NAME` of the listener whose addresses its lookups are to answer")
+	cmd.Flags().StringVar(&f.trust, "brokers-ca",
+		"", "`PATH`, on this cluster's brokers, of a PEM file with the CAs of its certificates")
 	cmd.Flags().StringVar(&f.tokenFile, "brokers-token-file", "", "a `FILE` here with the token that the replicators show there")
 	return cmd
 }
@@ -113,7 +120,8 @@ func (f *clusterFlags) apply(ctx context.Context, c session.Call, data adminclie
 			data[field] = value
 		}
 	}
-	if set("brokerServiceUrl", f.brokers); f.brokers != "" {
+	set("brokerServiceUrl", f.brokers)
+	if f.brokers != "" {
 		data["brokerClientTlsEnabled"] = strings.HasPrefix(f.brokers, "pulsar+ssl:")
 	}
 	set("serviceUrl", f.web)

@@ -17,12 +17,15 @@ import (
 
 // Replication returns the commands that start, stop and watch it.
 func Replication(s *session.Session) *cobra.Command {
-	status := s.AdminCommand("status [NAMESPACE]", "Show the traffic with other clusters, and why a backlog for one waits", showStatus)
+	status := s.AdminCommand("status [NAMESPACE]",
+		"Show the traffic with other clusters, and why a backlog for one waits", showStatus)
 	status.Long = "Shows each other cluster and the topics that have a backlog for it. Ends with code 7 if one of them is stuck."
 	return session.Group("replication", "Replicate namespaces and topics to other clusters, and see how that goes", status,
 		s.AdminCommand("show NAMESPACE|TOPIC", "Name the clusters that have its messages", showClusters),
-		s.AdminCommand("add NAMESPACE|TOPIC CLUSTER...", "Send its new messages to these clusters too; each of them decides what it sends back", addClusters),
-		s.Destructive(s.AdminCommand("remove NAMESPACE|TOPIC CLUSTER...", "Send no more to these clusters, and drop the backlogs for them", removeClusters)))
+		s.AdminCommand("add NAMESPACE|TOPIC CLUSTER...",
+			"Send its new messages to these clusters too; each of them decides what it sends back", addClusters),
+		s.Destructive(s.AdminCommand("remove NAMESPACE|TOPIC CLUSTER...",
+			"Send no more to these clusters, and drop the backlogs for them", removeClusters)))
 }
 
 // shownReplicators are enough to see a pattern; --output json has all.
@@ -56,14 +59,18 @@ func printStatus(c session.Call, r *adminclient.Replication) {
 		if k.Backlog > 0 {
 			oldest = units.Age(time.Duration(k.DelaySeconds) * time.Second)
 		}
-		return []string{first, second, units.Rate(k.MsgRateIn), units.Rate(k.MsgRateOut), units.Count(k.Backlog), oldest, strings.Replace(k.State, "empty", "caught-up", 1)}
+		return []string{
+			first, second, units.Rate(k.MsgRateIn), units.Rate(k.MsgRateOut), units.Count(k.Backlog), oldest,
+			strings.Replace(k.State, "empty", "caught-up", 1),
+		}
 	}
 	figures := []string{">IN/s", ">OUT/s", ">BACKLOG", ">OLDEST", "STATE"}
 	var clusters, topics [][]string
 	for _, k := range r.Clusters {
 		clusters = append(clusters, row(k.Cluster, units.Count(k.Topics), k))
 	}
-	c.Table(slices.Concat([]string{"CLUSTER", ">TOPICS"}, figures), clusters, "No topic is replicated. geminga replication add starts that.")
+	c.Table(slices.Concat([]string{"CLUSTER", ">TOPICS"}, figures), clusters,
+		"No topic is replicated. geminga replication add starts that.")
 	for _, k := range r.Replicators {
 		if k.State != "empty" {
 			topics = append(topics, append(row(session.Short(k.Topic), k.Cluster, k), k.Why))
@@ -96,7 +103,8 @@ func showClusters(ctx context.Context, c session.Call) error {
 func store(ctx context.Context, c session.Call, scope adminclient.Scope, clusters []string) error {
 	err := c.Admin.SetReplicationClusters(ctx, scope, clusters)
 	if adminclient.StatusOf(err) == http.StatusForbidden {
-		return session.HintOn(session.Denied, err, "A superuser registers a cluster with geminga clusters set, and allows it with geminga tenants update --add-cluster.")
+		return session.HintOn(session.Denied, err,
+			"A superuser registers a cluster with geminga clusters set, and allows it with geminga tenants update --add-cluster.")
 	}
 	if err != nil {
 		return err
@@ -127,7 +135,8 @@ func removeClusters(ctx context.Context, c session.Call) error {
 		case name == who.Cluster:
 			return session.Invalidf("%s is this cluster: to give up its topics, delete them", name)
 		case !slices.Contains(clusters, name):
-			return session.Fail(session.NotFound, fmt.Errorf("%s is not replicated to %s", scope, name), "geminga replication show names its clusters.")
+			return session.Fail(session.NotFound, fmt.Errorf("%s is not replicated to %s", scope, name),
+				"geminga replication show names its clusters.")
 		}
 	}
 	err = c.Confirm(ctx, func() ([]string, error) {

@@ -113,7 +113,8 @@ func codeOfStatus(status int, reason string) Code {
 // lacksRoute tells a path that the server does not know from a thing that does not exist.
 func lacksRoute(err error) bool {
 	text := err.Error()
-	return strings.Contains(text, "no such path") || strings.Contains(text, "404 Not Found") || strings.Contains(text, "404 page not found")
+	return strings.Contains(text, "no such path") || strings.Contains(text, "404 Not Found") ||
+		strings.Contains(text, "404 page not found")
 }
 
 // Report prints an error with what to do next, and returns the exit code.
@@ -144,7 +145,8 @@ func (s *Session) hint(err error, code Code) string {
 		if !ok {
 			break
 		}
-		if e = f.error; f.hint != "" {
+		e = f.error
+		if f.hint != "" {
 			return f.hint
 		}
 	}
@@ -197,7 +199,8 @@ func answerHint(err error) string {
 	case errors.Is(err, adminclient.ErrDowngrade):
 		return "Your credentials were not sent there. Give every broker a webServicePortTls."
 	case errors.Is(err, adminclient.ErrBadAnswer), adminclient.IsNotFound(err) && lacksRoute(err):
-		return "Check that --url names a broker's web service. This command may also need a Geminga of this version, in place of an older one or a Pulsar."
+		return "Check that --url names a broker's web service. This command may also need a Geminga of this version, in place of an " +
+			"older one or a Pulsar."
 	}
 	return ""
 }

@@ -64,8 +64,9 @@ func SubscriptionTable(subscriptions []adminclient.SubscriptionSummary, withTopi
 		if stateOf(s.State) != "" {
 			why = s.Why
 		}
-		rows = append(rows, []string{Short(s.Topic), s.Name, s.Type, units.Count(s.Consumers), units.Rate(s.MsgRateOut), units.Count(s.Backlog),
-			BacklogAge(s), stateOf(s.State), why}[first:])
+		rows = append(rows,
+			[]string{Short(s.Topic), s.Name, s.Type, units.Count(s.Consumers), units.Rate(s.MsgRateOut), units.Count(s.Backlog),
+				BacklogAge(s), stateOf(s.State), why}[first:])
 	}
 	return []string{"TOPIC", "SUBSCRIPTION", "TYPE", ">CONSUMERS", ">OUT/s", ">BACKLOG", ">OLDEST", "STATE", "WHY"}[first:], rows
 }

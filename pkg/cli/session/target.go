@@ -36,7 +36,8 @@ func (v Flags) Over(c contexts.Context) contexts.Context {
 		c.URL, c.ServiceURL = v.Given.URL, "" // else messages would go to another cluster than requests
 	}
 	c.ServiceURL, c.Namespace = cmp.Or(v.Given.ServiceURL, c.ServiceURL), cmp.Or(v.Given.Namespace, c.Namespace)
-	c.CAFile, c.CertFile, c.KeyFile = cmp.Or(v.Given.CAFile, c.CAFile), cmp.Or(v.Given.CertFile, c.CertFile), cmp.Or(v.Given.KeyFile, c.KeyFile)
+	c.CAFile, c.CertFile, c.KeyFile = cmp.Or(v.Given.CAFile, c.CAFile), cmp.Or(v.Given.CertFile,
+		c.CertFile), cmp.Or(v.Given.KeyFile, c.KeyFile)
 	if v.TokenFile != "" {
 		c.Credentials = contexts.TokenFile(v.TokenFile)
 	}
@@ -63,7 +64,8 @@ func (t *Target) String() string {
 }
 
 // Target applies the flags to the first of these: --context, --client-conf, an address in a flag, GEMINGA_CONTEXT, GEMINGA_URL,
-// the current context, PULSAR_CLIENT_CONF, localhost. So an address alone never gets the credentials of another cluster's context.
+// the current context, PULSAR_CLIENT_CONF, localhost. So an address alone never gets the credentials of another cluster's
+// context.
 func (s *Session) Target() (*Target, error) {
 	if s.target != nil {
 		return s.target, nil
@@ -141,7 +143,8 @@ func (s *Session) Admin() (*adminclient.Client, error) {
 	}
 	o := adminclient.Options{Timeout: s.Timeout, UserAgent: "geminga/" + s.Version, Warn: func(text string) { s.Warn(text) }}
 	o.URLs, _ = t.AdminURLs() // Target has checked them
-	if o.TLS, err = t.TLS(); err != nil {
+	o.TLS, err = t.TLS()
+	if err != nil {
 		return nil, Invalid(err)
 	}
 	if t.Credentials.IsSet() {

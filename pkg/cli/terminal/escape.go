@@ -71,7 +71,8 @@ func clip(line string, most int) string {
 		return line
 	}
 	for i, r := range line {
-		if most -= cellsOf(r); most < 1 {
+		most -= cellsOf(r)
+		if most < 1 {
 			return line[:i] + "…"
 		}
 	}

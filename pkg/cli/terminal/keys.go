@@ -10,7 +10,8 @@ import (
 // CtrlC comes as a key, not as a signal, while OnKey listens.
 const CtrlC = 3
 
-// OnKey calls pressed for each key, from another goroutine, if the input is a terminal. restore makes the terminal read lines again.
+// OnKey calls pressed for each key, from another goroutine, if the input is a terminal. restore makes the terminal read lines
+// again.
 func OnKey(in io.Reader, pressed func(key byte)) (restore func()) {
 	f, ok := in.(*os.File)
 	if !ok {

@@ -77,7 +77,8 @@ func (s *Stream) write(text []byte, status bool) error {
 	if s.mu.status {
 		text = append([]byte(eraseLine), text...)
 	}
-	if s.mu.status = status; s.mu.err == nil && len(text) > 0 {
+	s.mu.status = status
+	if s.mu.err == nil && len(text) > 0 {
 		_, s.mu.err = s.w.Write(text)
 	}
 	return s.mu.err

@@ -25,7 +25,8 @@ func (s *Stream) columns(rows [][]string, right []bool) {
 	widths := make([]int, len(right))
 	for _, row := range rows {
 		for i := range row {
-			if row[i] = s.Inline(row[i]); row[i] == "" {
+			row[i] = s.Inline(row[i])
+			if row[i] == "" {
 				row[i] = "-"
 			}
 			widths[i] = max(widths[i], min(cells(row[i]), maxColumn))

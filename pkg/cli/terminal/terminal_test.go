@@ -22,7 +22,9 @@ func TestEveryWayOfWritingEscapesOnATerminalOnly(t *testing.T) {
 		var screen, pipe strings.Builder
 		write(New(&screen, true))
 		write(New(&pipe, false))
-		if got := screen.String(); !strings.Contains(got, `a\x1b[2J\r\b\x00\x7f\u009b\u202e\u2066ü`) || !utf8.ValidString(got) || strings.Contains(got, "\nforged") {
+		got := screen.String()
+		if !strings.Contains(got, `a\x1b[2J\r\b\x00\x7f\u009b\u202e\u2066ü`) || !utf8.ValidString(got) ||
+			strings.Contains(got, "\nforged") {
 			t.Errorf("%s shows %q", name, got)
 		}
 		if !strings.Contains(pipe.String(), text) {
@@ -32,7 +34,8 @@ func TestEveryWayOfWritingEscapesOnATerminalOnly(t *testing.T) {
 	var screen strings.Builder
 	var back string
 	New(&screen, true).JSONLine(text)
-	if err := json.Unmarshal([]byte(screen.String()), &back); err != nil || back != text || Escape(screen.String(), "\n") != screen.String() {
+	err := json.Unmarshal([]byte(screen.String()), &back)
+	if err != nil || back != text || Escape(screen.String(), "\n") != screen.String() {
 		t.Errorf("JSON shows %q: %v", screen.String(), err)
 	}
 }
@@ -55,7 +58,8 @@ func TestProgressShowsLongWorkAndLeavesNothing(t *testing.T) {
 			var b strings.Builder
 			stop := New(&b, c.terminal).Progress(func() string { return "a\n" })
 			time.Sleep(c.takes)
-			if stop(); b.String() != c.want {
+			stop()
+			if b.String() != c.want {
 				t.Errorf("%+v shows %q", c, b.String())
 			}
 		}

@@ -24,7 +24,8 @@ var (
 		{"MiB", 1 << 20}, {"MB", 1e6}, {"KiB", 1 << 10}, {"kB", 1e3}, {"B", 1},
 	}
 	durationTable = []unit{
-		{"d", int64(day)}, {"h", int64(time.Hour)}, {"m", int64(time.Minute)}, {"s", int64(time.Second)}, {"ms", int64(time.Millisecond)},
+		{"d", int64(day)}, {"h", int64(time.Hour)}, {"m", int64(time.Minute)}, {"s", int64(time.Second)},
+		{"ms", int64(time.Millisecond)},
 	}
 	durationNames = map[string]time.Duration{
 		"ms": time.Millisecond, "s": time.Second, "sec": time.Second, "second": time.Second, "m": time.Minute, "min": time.Minute,
@@ -45,7 +46,8 @@ func times(number string, size int64) (int64, bool) {
 	return n.Int64(), n.IsInt64() && (n.Sign() > 0 || r.Sign() == 0)
 }
 
-// ParseSize reads bytes: 512, 10kB, 1.5GiB. kB, MB and GB are powers of 1,000. KiB, Ki and K are powers of 1,024, as in pulsar-admin.
+// ParseSize reads bytes: 512, 10kB, 1.5GiB. kB, MB and GB are powers of 1,000. KiB, Ki and K are powers of 1,024, as in
+// pulsar-admin.
 func ParseSize(text string) (int64, error) {
 	if m := regexp.MustCompile("^" + amount + "$").FindStringSubmatch(strings.TrimSpace(text)); m != nil {
 		for _, u := range sizeTable {
@@ -139,12 +141,15 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	if d, err := ParseDuration(strings.TrimSuffix(strings.TrimPrefix(text, "-"), " ago")); err == nil {
 		return now.Add(-d), nil
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+	for _, layout := range []string{
+		time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly,
+	} {
 		if t, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), now.Location()); err == nil {
 			return t, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%.40q is no time: write how long ago, as 15m or 2d, or a date, as 2026-01-31 or 2026-01-31T14:00:00Z", text)
+	return time.Time{},
+		fmt.Errorf("%.40q is no time: write how long ago, as 15m or 2d, or a date, as 2026-01-31 or 2026-01-31T14:00:00Z", text)
 }
 
 // Count prints 1,234,567.

@@ -8,7 +8,8 @@ import (
 
 func TestSizes(t *testing.T) {
 	for text, want := range map[string]int64{
-		"0": 0, "512": 512, "5B": 5, "1kB": 1000, "1KB": 1000, "1k": 1024, "10M": 10 << 20, "1Gi": 1 << 30, "1.5GiB": 3 << 29, "2 mb": 2e6, "0.1MB": 1e5,
+		"0": 0, "512": 512, "5B": 5, "1kB": 1000, "1KB": 1000, "1k": 1024, "10M": 10 << 20, "1Gi": 1 << 30, "1.5GiB": 3 << 29,
+		"2 mb": 2e6, "0.1MB": 1e5,
 	} {
 		if got, err := ParseSize(text); got != want || err != nil {
 			t.Errorf("%q is %d, %v; want %d", text, got, err, want)
@@ -53,7 +54,8 @@ func TestWhatIsPrintedIsReadBack(t *testing.T) {
 func TestTimes(t *testing.T) {
 	now := time.Date(2026, 2, 1, 12, 0, 0, 0, time.FixedZone("", 3600))
 	for text, want := range map[string]string{
-		"15m": "2026-02-01T10:45:00Z", "-2h": "2026-02-01T09:00:00Z", "1 day ago": "2026-01-31T11:00:00Z", "2026-01-31": "2026-01-30T23:00:00Z",
+		"15m": "2026-02-01T10:45:00Z", "-2h": "2026-02-01T09:00:00Z", "1 day ago": "2026-01-31T11:00:00Z",
+		"2026-01-31":       "2026-01-30T23:00:00Z",
 		"2026-01-31 14:00": "2026-01-31T13:00:00Z", "2026-01-31T14:00:00.5Z": "2026-01-31T14:00:00Z",
 	} {
 		if got, err := ParseTime(text, now); got.UTC().Format(time.RFC3339) != want || err != nil {
@@ -68,7 +70,9 @@ func TestTimes(t *testing.T) {
 }
 
 func TestCounts(t *testing.T) {
-	for got, want := range map[string]string{Count(-123): "-123", Count(1234567): "1,234,567", Plural(1000, "entry"): "1,000 entries", Rate(9.96): "10", Rate(0.25): "0.2"} {
+	for got, want := range map[string]string{
+		Count(-123): "-123", Count(1234567): "1,234,567", Plural(1000, "entry"): "1,000 entries", Rate(9.96): "10", Rate(0.25): "0.2",
+	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

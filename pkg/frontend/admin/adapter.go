@@ -75,6 +75,8 @@ func (a *adapter) persistent(serve topicHandler) http.HandlerFunc {
 // partitioned topic as a whole.
 func (a *adapter) partition(serve topicHandler) http.HandlerFunc {
 	return a.persistent(func(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
-		return a.owners.plainOrPartitioned(w, r, name, func() error { return serve(name, w, r) }, refusePartitioned(name, refusal.ErrNotAllowed))
+		return a.owners.plainOrPartitioned(w, r, name, func() error {
+			return serve(name, w, r)
+		}, refusePartitioned(name, refusal.ErrNotAllowed))
 	})
 }

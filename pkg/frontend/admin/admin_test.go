@@ -92,7 +92,9 @@ func (f *fakeBroker) Locate(_ context.Context, name naming.TopicName, _ bool) (o
 		return ownership.Location{}, errors.New("boom")
 	}
 	return ownership.Location{
-		Here: true, Owned: true, Addresses: ownership.Addresses{ServiceURL: "pulsar://b1:6650", TLSURL: "pulsar+ssl://b1:6651", WebURL: "http://b1:8080"},
+		Here: true, Owned: true, Addresses: ownership.Addresses{
+			ServiceURL: "pulsar://b1:6650", TLSURL: "pulsar+ssl://b1:6651", WebURL: "http://b1:8080",
+		},
 	}, nil
 }
 
@@ -196,7 +198,10 @@ func TestBrokerPaths(t *testing.T) {
 		{"GET", "/lookup/v2/topic/non-persistent/public/default/orders", "", 200, `{"brokerUrl":"pulsar://b1:6650"`},
 		{"GET", "/lookup/v2/topic/volatile/public/default/orders", "", 404, `{"reason":"no such path: /lookup`},
 		{"GET", "/admin/v2/non-persistent/public/default/orders/stats", "", 200, `"msgInCounter":7`},
-		{"GET", "/admin/v2/non-persistent/public/default/x/stats", "", 404, `{"reason":"non-persistent://public/default/x: topic does not`},
+		{
+			"GET", "/admin/v2/non-persistent/public/default/x/stats", "", 404,
+			`{"reason":"non-persistent://public/default/x: topic does not`,
+		},
 		{"PATCH", "/admin/v2/non-persistent/public/default/orders", "", 405, `{"reason":`},
 		{"GET", "/", "", 404, `{"reason":"no such path: /"}`},
 		{"GET", "/admin/v2/unknown", "", 404, `{"reason":"no such path: /admin/v2/unknown"}`},
@@ -234,9 +239,16 @@ func TestNotReady(t *testing.T) {
 	o.Ready = []health.Check{
 		{Name: "fine", Func: func(context.Context) error { return nil }},
 		{Name: "bookies", Func: func(context.Context) error { return errors.New("no quorum: 1 of 3 answer") }},
-		{Name: "deaf", Func: func(context.Context) error { <-release; returned <- struct{}{}; return nil }},
+		{Name: "deaf", Func: func(context.Context) error {
+			<-release
+			returned <- struct{}{}
+			return nil
+		}},
 	}
-	o.Health = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+	o.Health = func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	h := newHandler(t, o)
 	want := `{"ready":false,"reasons":[{"check":"bookies","reason":"no quorum: 1 of 3 answer"},{"check":"deaf","reason":"no answer in time"}]}`
 	if got, body := do(h, "GET", "/readyz", ""); got != 503 || body != want {

@@ -29,7 +29,10 @@ func (h *handler) audited(row route) http.HandlerFunc {
 			return
 		}
 		id := auth.FromContext(r.Context())
-		line := []any{"role", id.Role, "remote", r.RemoteAddr, "method", r.Method, "path", loggedPath(r), "status", cmp.Or(answer.status, http.StatusOK)}
+		line := []any{
+			"role", id.Role, "remote", r.RemoteAddr, "method", r.Method, "path", loggedPath(r), "status",
+			cmp.Or(answer.status, http.StatusOK),
+		}
 		for _, field := range [][2]string{{"originalRole", id.Original}, {"query", loggedQuery(r)}, {"body", body.String()}} {
 			if field[1] != "" {
 				line = append(line, field[0], field[1])

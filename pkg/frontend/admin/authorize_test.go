@@ -64,7 +64,8 @@ func (g *guardedPort) call(role, method, path, body string) *httptest.ResponseRe
 // run takes lines "status role METHOD path [body]".
 func (g *guardedPort) run(script string) {
 	g.t.Helper()
-	script = strings.NewReplacer("$A", pathAdmin, "$N", pathAdmin+"/namespaces/acme/n", "$T", pathAdmin+"/persistent/acme/n").Replace(script)
+	script = strings.NewReplacer("$A", pathAdmin, "$N", pathAdmin+"/namespaces/acme/n", "$T",
+		pathAdmin+"/persistent/acme/n").Replace(script)
 	for line := range strings.Lines(strings.TrimSpace(script)) {
 		f := append(strings.Fields(line), "")
 		if w := g.call(f[1], f[2], f[3], f[4]); fmt.Sprint(w.Code) != f[0] {
@@ -87,7 +88,8 @@ func TestEveryRouteAsEveryRole(t *testing.T) {
 	delete(inPulsar, "PUT /admin/v2/tenants/{tenant}") // Pulsar lets its admin try to create a tenant again
 	byNeed := map[authz.Need]string{
 		noCredentials: "nobody stranger consumer producer admin root",
-		anybody:       "stranger consumer producer admin root", mayLookUp: "consumer producer admin root", mayProduce: "producer admin root",
+		anybody:       "stranger consumer producer admin root", mayLookUp: "consumer producer admin root",
+		mayProduce: "producer admin root",
 		mayConsume: "consumer admin root", mayConsumeAll: "consumer admin root", tenantAdmin: "admin root", superuser: "root",
 	}
 	names := strings.NewReplacer(anyDomain, "persistent", "{tenant}", "acme", "{namespace}", "n", "{topic}", "t")
@@ -98,7 +100,8 @@ func TestEveryRouteAsEveryRole(t *testing.T) {
 			var served []string
 			for _, role := range []string{"nobody", "stranger", "consumer", "producer", "admin", "root"} {
 				// No route that could take away the grants accepts this body.
-				w := g.call(role, strings.Replace(r.method, "*", "PATCH", 1), others.ReplaceAllString(names.Replace(r.path), "1"), `[{"topic":"acme/n/t"}]`)
+				w := g.call(role, strings.Replace(r.method, "*", "PATCH", 1), others.ReplaceAllString(names.Replace(r.path), "1"),
+					`[{"topic":"acme/n/t"}]`)
 				if role == "nobody" && w.Code != http.StatusUnauthorized || role != "nobody" && w.Code != http.StatusForbidden {
 					served = append(served, role)
 				}

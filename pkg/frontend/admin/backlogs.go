@@ -17,18 +17,33 @@ const pathSubscription = pathTopic + "/subscription/{subscription}"
 
 func (a *subscriptionsAPI) backlogRoutes() []route {
 	return []route{
-		{"POST", pathSubscription + "/skip/{entries}", mayConsume, "acknowledge the first entries of the backlog", a.on.partition(a.skip)},
+		{
+			"POST", pathSubscription + "/skip/{entries}", mayConsume, "acknowledge the first entries of the backlog",
+			a.on.partition(a.skip),
+		},
 		{"POST", pathSubscription + "/skip_all", mayConsume, "clear the backlog", a.on.persistent(a.skipAll)},
-		{"POST", pathSubscription + "/expireMessages/{seconds}", mayConsume, "acknowledge the messages that are older", a.on.persistent(a.expire)},
-		{"POST", pathTopic + "/all_subscription/expireMessages/{seconds}", mayConsumeAll, "the same for all subscriptions", a.on.persistent(a.expire)},
+		{
+			"POST", pathSubscription + "/expireMessages/{seconds}", mayConsume, "acknowledge the messages that are older",
+			a.on.persistent(a.expire),
+		},
+		{
+			"POST", pathTopic + "/all_subscription/expireMessages/{seconds}", mayConsumeAll, "the same for all subscriptions",
+			a.on.persistent(a.expire),
+		},
 		{"POST", pathSubscription + "/expireMessages", mayConsume, "acknowledge up to a message", a.moveTo(Subscriptions.ExpireTo)},
 		{"POST", pathSubscription + "/resetcursor/{millis}", mayConsume, "go on at a time", a.on.persistent(a.resetToTime)},
 		{"POST", pathSubscription + "/resetcursor", mayConsume, "go on at a message", a.moveTo(Subscriptions.Reset)},
-		{"POST", pathSubscription + "/analyzeBacklog", mayConsume, "count the messages of the backlog", a.on.partition(a.analyzeBacklog)},
+		{
+			"POST", pathSubscription + "/analyzeBacklog", mayConsume, "count the messages of the backlog",
+			a.on.partition(a.analyzeBacklog),
+		},
 		{"PUT", pathTopic + "/backlogSize", mayConsume, "the bytes behind a message", a.on.partition(a.serveBacklogSize)},
 		{"POST", pathTopic + "/trim", tenantAdmin, "delete the ledgers that nothing keeps", a.on.persistent(a.trim)},
 		{"DELETE", pathTopic + "/truncate", tenantAdmin, "clear all backlogs and delete the messages", a.on.persistent(a.truncate)},
-		{"GET", pathAdmin + "/brokers/backlog-quota-check", superuser, "enforce the backlog quotas on this broker now", a.on.broker(a.checkQuotas)},
+		{
+			"GET", pathAdmin + "/brokers/backlog-quota-check", superuser, "enforce the backlog quotas on this broker now",
+			a.on.broker(a.checkQuotas),
+		},
 	}
 }
 
@@ -55,7 +70,9 @@ func readPosition(r *http.Request) (serving.MessagePosition, error) {
 	return at, err
 }
 
-func (a *subscriptionsAPI) moveTo(move func(Subscriptions, context.Context, naming.TopicName, string, serving.MessagePosition) error) http.HandlerFunc {
+func (a *subscriptionsAPI) moveTo(
+	move func(Subscriptions, context.Context, naming.TopicName, string, serving.MessagePosition) error,
+) http.HandlerFunc {
 	return a.on.partition(func(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 		to, err := readPosition(r)
 		if err != nil {
@@ -106,7 +123,9 @@ func (a *subscriptionsAPI) truncate(name naming.TopicName, w http.ResponseWriter
 // trim answers 200 without a body, as Pulsar does.
 func (a *subscriptionsAPI) trim(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 	trim := func(p naming.TopicName) error { return a.topics.Trim(r.Context(), p) }
-	return a.owners.plainOrPartitioned(w, r, name, func() error { return trim(name) }, func(n int) error { return a.owners.changePartitions(r, name, n, nil, trim) })
+	return a.owners.plainOrPartitioned(w, r, name, func() error { return trim(name) }, func(n int) error {
+		return a.owners.changePartitions(r, name, n, nil, trim)
+	})
 }
 
 func (a *subscriptionsAPI) analyzeBacklog(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {

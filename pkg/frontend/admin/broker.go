@@ -68,7 +68,8 @@ func BrokerOf(server *broker.Server) *Broker {
 		Brokers: o.Brokers, Lookups: o.Lookups, Listeners: o.Listeners,
 		Topics: t.Admin, Subscriptions: t.Subscriptions, Messages: t.Messages,
 		Replicators: server.Replicators,
-		Bundles:     server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings, Standalone: server.Options.Standalone,
+		Bundles:     server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings,
+		Standalone:   server.Options.Standalone,
 		Transactions: server.Transactions, TopicTransactions: t,
 		DescribeTopic: c.Describe, OffsetRange: t.Messages.OffsetRange,
 	}
@@ -168,7 +169,8 @@ type Topics interface {
 // Subscriptions is serving.Subscriptions.
 type Subscriptions interface {
 	ListSubscriptions(ctx context.Context, name naming.TopicName) ([]string, error)
-	CreateSubscription(ctx context.Context, name naming.TopicName, subscription string, start serving.MessageID, properties map[string]string) error
+	CreateSubscription(ctx context.Context, name naming.TopicName, subscription string, start serving.MessageID,
+		properties map[string]string) error
 	DeleteSubscription(ctx context.Context, name naming.TopicName, subscription string, force bool) error
 	SubscriptionProperties(ctx context.Context, name naming.TopicName, subscription string) (map[string]string, error)
 	SetSubscriptionProperties(ctx context.Context, name naming.TopicName, subscription string, properties map[string]string) error
@@ -178,7 +180,8 @@ type Subscriptions interface {
 	ExpireTo(ctx context.Context, name naming.TopicName, subscription string, to serving.MessagePosition) error
 	Reset(ctx context.Context, name naming.TopicName, subscription string, to serving.MessagePosition) error
 	ResetToTime(ctx context.Context, name naming.TopicName, subscription string, millis int64) error
-	AnalyzeBacklog(ctx context.Context, name naming.TopicName, subscription string, from serving.MessagePosition, within time.Duration) (subscription.Analysis, error)
+	AnalyzeBacklog(ctx context.Context, name naming.TopicName, subscription string, from serving.MessagePosition,
+		within time.Duration) (subscription.Analysis, error)
 	IsReplicated(ctx context.Context, name naming.TopicName, subscription string) (bool, error)
 	SetReplicated(ctx context.Context, name naming.TopicName, subscription string, on bool) error
 	Carry(ctx context.Context, name naming.TopicName, r topic.CarryRequest) (topic.Carried, error)

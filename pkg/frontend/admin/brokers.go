@@ -25,7 +25,10 @@ func (a *brokersAPI) brokerRoutes() []route {
 	routes := []route{
 		{"GET", path, superuser, "list the live brokers", a.on.broker(a.listBrokers)},
 		{"GET", path + "/{cluster}", superuser, "list the live brokers", a.on.broker(a.listBrokers)},
-		{"GET", path + "/{cluster}/{broker}/ownedNamespaces", superuser, "the bundles that a broker owns", a.on.broker(a.serveOwnedBundles)},
+		{
+			"GET", path + "/{cluster}/{broker}/ownedNamespaces", superuser, "the bundles that a broker owns",
+			a.on.broker(a.serveOwnedBundles),
+		},
 		{"GET", path + "/leaderBroker", superuser, "the broker that cleans up after deleted topics", a.on.broker(a.serveLeader)},
 		{"GET", path + "/version", anybody, "Geminga's version", a.on.broker(func(w http.ResponseWriter, _ *http.Request) error {
 			health.WriteText(w, http.StatusOK, a.brokers.Version())
@@ -39,7 +42,9 @@ func (a *brokersAPI) brokerRoutes() []route {
 	}
 	return append(routes,
 		route{"GET", pathAdmin + "/bookies/all", superuser, "the registered bookies, running or not", a.on.broker(a.listBookies)},
-		route{"GET", pathAdmin + "/bookies/racks-info", superuser, "the racks that bookies were started with", a.on.broker(a.serveRacks)})
+		route{
+			"GET", pathAdmin + "/bookies/racks-info", superuser, "the racks that bookies were started with", a.on.broker(a.serveRacks),
+		})
 }
 
 func (a *brokersAPI) checkOwnCluster(r *http.Request) error {
@@ -77,7 +82,8 @@ func (a *brokersAPI) serveInternalConfiguration(w http.ResponseWriter, _ *http.R
 	settings, err := a.config.RuntimeSettings()
 	store := settings["metadataStoreUrl"]
 	return reply(w, map[string]string{
-		"metadataStoreUrl": store, "configurationMetadataStoreUrl": store, "zookeeperServers": store, "configurationStoreServers": store,
+		"metadataStoreUrl": store, "configurationMetadataStoreUrl": store, "zookeeperServers": store,
+		"configurationStoreServers": store,
 	}, err)
 }
 
@@ -96,7 +102,8 @@ func (a *brokersAPI) serveRacks(w http.ResponseWriter, r *http.Request) error {
 		Default map[string]map[string]string `json:"default,omitempty"`
 	}
 	for _, bookie := range bookies {
-		if host, _, _ := net.SplitHostPort(bookie.Address); bookie.Rack != "" {
+		host, _, _ := net.SplitHostPort(bookie.Address)
+		if bookie.Rack != "" {
 			put(&groups.Default, bookie.ID, map[string]string{"rack": bookie.Rack, "hostname": host})
 		}
 	}

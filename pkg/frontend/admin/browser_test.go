@@ -45,7 +45,8 @@ func TestForwardingInsteadOfARedirect(t *testing.T) {
 		}
 	}
 	owner.Close()
-	if w := withHeaders(h, "GET", root+"there/stats", "", headerForward, "true"); w.Code != 503 || !strings.Contains(w.Body.String(), owner.URL) {
+	if w := withHeaders(h, "GET", root+"there/stats", "", headerForward, "true"); w.Code != 503 ||
+		!strings.Contains(w.Body.String(), owner.URL) {
 		t.Errorf("the owner is gone: %d %s", w.Code, w.Body)
 	}
 }
@@ -60,7 +61,8 @@ func TestAnAnswerThatBreaksOffIsNotPassedOnAsWhole(t *testing.T) {
 	p.other = owner.URL
 	server := httptest.NewServer(h)
 	defer server.Close()
-	r, _ := http.NewRequestWithContext(t.Context(), "GET", server.URL+"/admin/v2/persistent/public/default/there/ledger/1/entry/2", nil)
+	r, _ := http.NewRequestWithContext(t.Context(), "GET",
+		server.URL+"/admin/v2/persistent/public/default/there/ledger/1/entry/2", nil)
 	r.Header.Set(headerForward, "true")
 	if answer, err := server.Client().Do(r); err == nil {
 		defer answer.Body.Close()
@@ -83,7 +85,8 @@ func TestNoForeignPageChangesAnything(t *testing.T) {
 			w := withHeaders(g.h, strings.Replace(r.method, "*", "POST", 1), path, "", "Authorization", "Bearer root",
 				"Content-Type", "text/plain", "Sec-Fetch-Site", "cross-site", "Origin", "https://example.org")
 			changes := r.method != "GET" || strings.Contains(path, "/position/") || strings.HasSuffix(path, "-check")
-			if refused := w.Code == http.StatusForbidden && strings.Contains(w.Body.String(), "webServiceTrustedOrigins"); refused != changes {
+			refused := w.Code == http.StatusForbidden && strings.Contains(w.Body.String(), "webServiceTrustedOrigins")
+			if refused != changes {
 				t.Errorf("%s %s: %d %s", r.method, r.path, w.Code, w.Body)
 			}
 		}
@@ -101,7 +104,8 @@ func TestRebindingReadsNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if answer.Body.Close(); answer.StatusCode != want {
+		answer.Body.Close()
+		if answer.StatusCode != want {
 			t.Errorf("%s: %d", host, answer.StatusCode)
 		}
 	}

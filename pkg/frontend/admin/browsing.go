@@ -30,8 +30,14 @@ type browseAPI struct {
 
 func (a *browseAPI) browseRoutes() []route {
 	return []route{
-		{"GET", pathOwn + "/messages" + pathTopicName, mayConsume, "a page of messages, decoded; acknowledges nothing", a.on.persistent(a.servePage)},
-		{"GET", pathPersistent + subpathScan, superuser, "a partition's share of such a page; for other brokers", a.on.owner(a.serveScan)},
+		{
+			"GET", pathOwn + "/messages" + pathTopicName, mayConsume, "a page of messages, decoded; acknowledges nothing",
+			a.on.persistent(a.servePage),
+		},
+		{
+			"GET", pathPersistent + subpathScan, superuser, "a partition's share of such a page; for other brokers",
+			a.on.owner(a.serveScan),
+		},
 	}
 }
 
@@ -48,16 +54,17 @@ func (a *browseAPI) servePage(name naming.TopicName, w http.ResponseWriter, r *h
 	if err != nil {
 		return err
 	}
-	page, err := browse.Browse(r.Context(), q, partitions, func(ctx context.Context, partition int, q *browse.Query) (*browse.Scanned, error) {
-		if n == 0 {
-			return a.scanAtOwner(ctx, name, q)
-		}
-		scanned, err := a.scanAtOwner(ctx, name.WithPartition(partition), q)
-		if errors.Is(err, catalog.ErrNoSuchTopic) { // not used yet
-			return &browse.Scanned{End: true}, nil
-		}
-		return scanned, err
-	})
+	page, err := browse.Browse(r.Context(), q, partitions,
+		func(ctx context.Context, partition int, q *browse.Query) (*browse.Scanned, error) {
+			if n == 0 {
+				return a.scanAtOwner(ctx, name, q)
+			}
+			scanned, err := a.scanAtOwner(ctx, name.WithPartition(partition), q)
+			if errors.Is(err, catalog.ErrNoSuchTopic) { // not used yet
+				return &browse.Scanned{End: true}, nil
+			}
+			return scanned, err
+		})
 	return reply(w, page, err)
 }
 
@@ -81,10 +88,11 @@ func chosenPartitions(name naming.TopicName, n int, chosen string) (partitions [
 
 func (a *browseAPI) scanAtOwner(ctx context.Context, name naming.TopicName, q *browse.Query) (*browse.Scanned, error) {
 	scanned := &browse.Scanned{}
-	err := a.owners.atOwner(ctx, name, peerCall{method: http.MethodGet, subpath: subpathScan, query: q.Values(), answer: scanned}, func() (err error) {
-		scanned, err = a.partition(name).Scan(ctx, q)
-		return err
-	})
+	err := a.owners.atOwner(ctx, name,
+		peerCall{method: http.MethodGet, subpath: subpathScan, query: q.Values(), answer: scanned}, func() (err error) {
+			scanned, err = a.partition(name).Scan(ctx, q)
+			return err
+		})
 	return scanned, err
 }
 

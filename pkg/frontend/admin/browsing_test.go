@@ -33,7 +33,8 @@ func (c *twoBrokers) browseAll(local, from, query string) (values []string) {
 	c.t.Helper()
 	for range 1000 {
 		page := get[messagePage](c, "$G/messages/$P/"+local+"?"+from+"&"+query)
-		if values, from = append(values, page.values()...), "cursor="+page.Next; page.End {
+		values, from = append(values, page.values()...), "cursor="+page.Next
+		if page.End {
 			return values
 		}
 	}
@@ -49,7 +50,8 @@ func batchOf(values ...string) (*pulsarpb.MessageMetadata, []byte) {
 		body = append(append(binary.BigEndian.AppendUint32(body, uint32(len(single))), single...), v...)
 	}
 	m := &pulsarpb.MessageMetadata{
-		NumMessagesInBatch: new(int32(len(values))), Compression: pulsarpb.CompressionType_ZLIB.Enum(), UncompressedSize: new(uint32(len(body))),
+		NumMessagesInBatch: new(int32(len(values))), Compression: pulsarpb.CompressionType_ZLIB.Enum(),
+		UncompressedSize: new(uint32(len(body))),
 	}
 	body, _ = entryformat.Compress(m.GetCompression(), body)
 	return m, body
@@ -109,7 +111,8 @@ func TestFollowing(t *testing.T) {
 	for i := range 3 {
 		c.publish(fmt.Sprint("t-partition-", i), 1)
 		page := get[messagePage](c, "$G/messages/$P/t?cursor="+cursor)
-		if cursor = page.Next; len(page.Messages) != 1 || page.Messages[0].Partition != i || !page.End {
+		cursor = page.Next
+		if len(page.Messages) != 1 || page.Messages[0].Partition != i || !page.End {
 			t.Errorf("partition %d: %+v", i, page)
 		}
 		c.must("PUT", "$T/t/unload", "")
@@ -144,8 +147,10 @@ func TestWhatEntriesHold(t *testing.T) {
 	send(1, &pulsarpb.MessageMetadata{}, []byte(strings.Repeat("long ", 100)+"needle"))
 	send(1, &pulsarpb.MessageMetadata{}, []byte{2})
 	want := []string{
-		`json {"n":9007199254740993} `, "base64 /w== the message does not fit", "text lost the topic has no version 9", "text tail this is the last chunk",
-		"text in three chunks ", "null  ", "text  ", "text junk message 0 of a batch of 1 is malformed", "text long long long long long long  ",
+		`json {"n":9007199254740993} `, "base64 /w== the message does not fit", "text lost the topic has no version 9",
+		"text tail this is the last chunk",
+		"text in three chunks ", "null  ", "text  ", "text junk message 0 of a batch of 1 is malformed",
+		"text long long long long long long  ",
 		`json {"n":1} `,
 	}
 	page := get[messagePage](c, "$G/messages/$P/t?from=earliest&maxValueBytes=30")
@@ -157,7 +162,8 @@ func TestWhatEntriesHold(t *testing.T) {
 			t.Errorf("%q, want %q", got, want[i])
 		}
 	}
-	if m := page.Messages; m[0].SchemaType != "AVRO" || m[4].Chunks != 3 || m[5].Key.Encoding != "base64" || !m[8].Value.Truncated || m[0].SchemaGuessed || !m[9].SchemaGuessed {
+	if m := page.Messages; m[0].SchemaType != "AVRO" || m[4].Chunks != 3 || m[5].Key.Encoding != "base64" || !m[8].Value.Truncated ||
+		m[0].SchemaGuessed || !m[9].SchemaGuessed {
 		t.Errorf("%+v", m)
 	}
 	for text, want := range map[string]string{"needle": "long", "740993": `{"n"`, "ree+chu": "in t"} {
@@ -175,12 +181,15 @@ func TestBrowsingWhatOnlyCompactionHasKept(t *testing.T) {
 		send(1, m, body)
 	}
 	c.must("PUT", "$T/t/compaction", "")
-	brokertest.Eventually(t, "compacted", func() bool { return get[struct{ Status string }](c, "$T/t/compaction").Status == "SUCCESS" })
+	brokertest.Eventually(t, "compacted", func() bool {
+		return get[struct{ Status string }](c, "$T/t/compaction").Status == "SUCCESS"
+	})
 	c.must("PUT", "$T/t/unload", "")
 	c.publish("t", 1)
 	c.must("POST", "$T/t/trim", "")
 	for _, size := range []string{"&limit=1", "&limit=9"} {
-		if got := fmt.Sprint(c.browseAll("t", "from=earliest", size), c.browseAll("t", "", "direction=backward"+size)); got != "[b1 a2 c2 d1 x] [x d1 c2 a2 b1]" {
+		got := fmt.Sprint(c.browseAll("t", "from=earliest", size), c.browseAll("t", "", "direction=backward"+size))
+		if got != "[b1 a2 c2 d1 x] [x d1 c2 a2 b1]" {
 			t.Error(size, got)
 		}
 	}
@@ -191,9 +200,12 @@ func TestBrowsingThatIsRefused(t *testing.T) {
 	c.must("PUT", "$T/t/partitions", "2")
 	c.must("PUT", "$T/wide/partitions", "1001")
 	for request, want := range map[string]string{
-		"$P/none": "404", "non-persistent/public/default/t": "405", "$P/wide": "400 choose a partition", "$P/wide?partition=1000": "200",
-		"$P/t?from=1:2": "400 one partition", "$P/t?from=noon": "400 from must be", "$P/t?cursor=!": "400 cursor", "$P/t?cursor=AAAAAA": "400 other partitions",
-		"$P/t?partition=2": "400 2 partitions", "$P/t?limit=1001": "400 limit", "$P/t?maxScanBytes=0": "400 maxScanBytes", "$P/t?direction=up": "400 direction",
+		"$P/none": "404", "non-persistent/public/default/t": "405", "$P/wide": "400 choose a partition",
+		"$P/wide?partition=1000": "200",
+		"$P/t?from=1:2":          "400 one partition", "$P/t?from=noon": "400 from must be", "$P/t?cursor=!": "400 cursor",
+		"$P/t?cursor=AAAAAA": "400 other partitions",
+		"$P/t?partition=2":   "400 2 partitions", "$P/t?limit=1001": "400 limit", "$P/t?maxScanBytes=0": "400 maxScanBytes",
+		"$P/t?direction=up": "400 direction",
 	} {
 		code, reason, _ := strings.Cut(want, " ")
 		if w := c.call("GET", "$G/messages/"+request, ""); fmt.Sprint(w.Code) != code || !strings.Contains(w.Body.String(), reason) {

@@ -31,11 +31,23 @@ type bundlesAPI struct {
 func (a *bundlesAPI) bundleRoutes() []route {
 	return []route{
 		{"GET", pathNamespace + "/bundles", mayLookUp, "the boundaries of the bundles", a.on.namespace(a.serveBundles)},
-		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}/bundle", mayLookUp, "the bundle of a topic", a.on.topic(a.serveBundleOfTopic)},
-		{"GET", pathBundle + "/topicHashPositions", tenantAdmin, "the hashes of a bundle's topics, or of the named `topics`", a.on.namespace(a.serveHashes)},
+		{
+			"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}/bundle", mayLookUp, "the bundle of a topic",
+			a.on.topic(a.serveBundleOfTopic),
+		},
+		{
+			"GET", pathBundle + "/topicHashPositions", tenantAdmin, "the hashes of a bundle's topics, or of the named `topics`",
+			a.on.namespace(a.serveHashes),
+		},
 		{"PUT", pathNamespace + "/unload", superuser, "unload all bundles", a.on.namespace(a.unloadNamespace)},
-		{"PUT", pathBundle + "/unload", superuser, "close a bundle's topics and release it, or give it to `destinationBroker`", a.onBundleOwner(a.unloadBundle)},
-		{"PUT", pathBundle + "/split", superuser, "split a bundle by `splitAlgorithmName`; with `unload`, release the parts", a.onBundleOwner(a.splitBundle)},
+		{
+			"PUT", pathBundle + "/unload", superuser, "close a bundle's topics and release it, or give it to `destinationBroker`",
+			a.onBundleOwner(a.unloadBundle),
+		},
+		{
+			"PUT", pathBundle + "/split", superuser, "split a bundle by `splitAlgorithmName`; with `unload`, release the parts",
+			a.onBundleOwner(a.splitBundle),
+		},
 	}
 }
 
@@ -72,7 +84,8 @@ func (a *bundlesAPI) bundleNamed(ctx context.Context, ns naming.NamespaceName, n
 	largest, topics := catalog.Range{High: all[1]}, map[catalog.Range]int{}
 	for _, name := range names {
 		r := all.Of(name)
-		if topics[r]++; topics[r] > topics[largest] {
+		topics[r]++
+		if topics[r] > topics[largest] {
 			largest = r
 		}
 	}
@@ -195,7 +208,8 @@ func (a *bundlesAPI) splitBundle(ns naming.NamespaceName, bundle catalog.Range, 
 			return err
 		}
 	default:
-		return fmt.Errorf("%w: splitAlgorithmName %.50q is none of %s, %s, %s, %s", catalog.ErrBadBundle, algorithm, splitByRange, splitByTopics, splitByPositions, splitByTraffic)
+		return fmt.Errorf("%w: splitAlgorithmName %.50q is none of %s, %s, %s, %s", catalog.ErrBadBundle, algorithm, splitByRange,
+			splitByTopics, splitByPositions, splitByTraffic)
 	}
 	return a.bundles.SplitBundle(r.Context(), ns, bundle, at, query.Get("unload") == "true")
 }

@@ -46,7 +46,8 @@ func (a *sessionAPI) serveSession(w http.ResponseWriter, r *http.Request) error 
 		s.Authentication.Enabled, s.Authentication.Methods = true, append(s.Authentication.Methods, authenticator.Methods()...)
 		id, err := authenticator.Request(r)
 		if err != nil {
-			if s.Reason = err.Error(); statusOf(err) != http.StatusServiceUnavailable {
+			s.Reason = err.Error()
+			if statusOf(err) != http.StatusServiceUnavailable {
 				err = nil
 			}
 			return reply(w, s, err)

@@ -24,22 +24,26 @@ func (a *clustersAPI) clusterRoutes() []route {
 		{"GET", path, superuser, "a cluster's addresses and credentials", a.ofCluster(serveCluster)},
 		{"PUT", path, superuser, "register another cluster, with its addresses and credentials", a.on.broker(a.storeCluster)},
 		{"POST", path, superuser, "replace that; the replicators connect again", a.on.broker(a.storeCluster)},
-		{"DELETE", path, superuser, "forget another cluster that nothing is replicated to", a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
-			return replyNoContent(w, a.clusters.DeleteCluster(r.Context(), r.PathValue("cluster")))
-		})},
+		{"DELETE", path, superuser, "forget another cluster that nothing is replicated to",
+			a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
+				return replyNoContent(w, a.clusters.DeleteCluster(r.Context(), r.PathValue("cluster")))
+			})},
 		{"GET", path + "/peers", superuser, noPeers, a.ofCluster(func(w http.ResponseWriter, c catalog.Cluster) {
 			health.WriteJSON(w, http.StatusOK, c[fieldPeers])
 		})},
 		{"POST", path + "/peers", superuser, noPeers, a.on.broker(a.storePeers)},
-		{"GET", path + "/failureDomains", superuser, "always empty: bundles are placed by load alone", a.ofCluster(func(w http.ResponseWriter, _ catalog.Cluster) {
-			health.WriteJSON(w, http.StatusOK, struct{}{})
-		})},
-		{"GET", path + "/namespaceIsolationPolicies", superuser, "always 404, as in a Pulsar that has none", a.ofCluster(func(w http.ResponseWriter, _ catalog.Cluster) {
-			health.WriteReason(w, http.StatusNotFound, "there are no namespace isolation policies: any broker may own any bundle")
-		})},
-		{"GET", pathAdmin + "/resourcegroups", superuser, "always empty: there are no resource groups", func(w http.ResponseWriter, _ *http.Request) {
-			health.WriteJSON(w, http.StatusOK, []string{})
-		}},
+		{"GET", path + "/failureDomains", superuser, "always empty: bundles are placed by load alone",
+			a.ofCluster(func(w http.ResponseWriter, _ catalog.Cluster) {
+				health.WriteJSON(w, http.StatusOK, struct{}{})
+			})},
+		{"GET", path + "/namespaceIsolationPolicies", superuser, "always 404, as in a Pulsar that has none",
+			a.ofCluster(func(w http.ResponseWriter, _ catalog.Cluster) {
+				health.WriteReason(w, http.StatusNotFound, "there are no namespace isolation policies: any broker may own any bundle")
+			})},
+		{"GET", pathAdmin + "/resourcegroups", superuser, "always empty: there are no resource groups",
+			func(w http.ResponseWriter, _ *http.Request) {
+				health.WriteJSON(w, http.StatusOK, []string{})
+			}},
 	}
 }
 
@@ -56,7 +60,9 @@ func (a *clustersAPI) ofCluster(serve func(http.ResponseWriter, catalog.Cluster)
 }
 
 func serveCluster(w http.ResponseWriter, c catalog.Cluster) {
-	shown := catalog.Cluster{"brokerClientTlsEnabled": false, "tlsAllowInsecureConnection": false, "brokerClientTlsEnabledWithKeyStore": false}
+	shown := catalog.Cluster{
+		"brokerClientTlsEnabled": false, "tlsAllowInsecureConnection": false, "brokerClientTlsEnabledWithKeyStore": false,
+	}
 	maps.Copy(shown, c)
 	health.WriteJSON(w, http.StatusOK, shown)
 }
@@ -92,7 +98,9 @@ func (a *clustersAPI) storePeers(w http.ResponseWriter, r *http.Request) error {
 	if err := a.clusters.CheckClusters(r.Context(), peers); err != nil {
 		return err
 	}
-	return replyNoContent(w, a.clusters.EditCluster(r.Context(), r.PathValue("cluster"), func(stored *catalog.Cluster) { (*stored)[fieldPeers] = peers }))
+	return replyNoContent(w, a.clusters.EditCluster(r.Context(), r.PathValue("cluster"), func(stored *catalog.Cluster) {
+		(*stored)[fieldPeers] = peers
+	}))
 }
 
 // listClusters ends without a newline, because Testcontainers for Go compares the bytes.

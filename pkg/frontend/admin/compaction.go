@@ -11,7 +11,10 @@ import (
 func (a *topicsAPI) compactionRoutes() []route {
 	return []route{
 		{"PUT", pathTopic + "/compaction", tenantAdmin, "start a compaction", a.on.persistent(a.compact)},
-		{"GET", pathTopic + "/compaction", tenantAdmin, "how the last one since the topic was opened went", a.on.persistent(a.serveCompaction)},
+		{
+			"GET", pathTopic + "/compaction", tenantAdmin, "how the last one since the topic was opened went",
+			a.on.persistent(a.serveCompaction),
+		},
 		{"GET", pathPersistent + "/offload", tenantAdmin, "always NOT_RUN: there is no tiered storage", a.on.owner(a.serveOffload)},
 	}
 }

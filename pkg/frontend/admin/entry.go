@@ -62,7 +62,8 @@ func (h entryHeader) addTimes(e *serving.StoredEntry) {
 	md := e.Metadata
 	h.add("publish-time", date(int64(md.GetPublishTime())))
 	for name, millis := range map[string]int64{
-		"event-time": int64(md.GetEventTime()), "deliver-at-time": md.GetDeliverAtTime(), "Broker-Entry-METADATA-timestamp": int64(e.Broker.Timestamp),
+		"event-time": int64(md.GetEventTime()), "deliver-at-time": md.GetDeliverAtTime(),
+		"Broker-Entry-METADATA-timestamp": int64(e.Broker.Timestamp),
 	} {
 		if millis != 0 {
 			h.add(name, date(millis))
@@ -75,7 +76,8 @@ func (h entryHeader) addFields(e *serving.StoredEntry) {
 	h.add("producer-name", md.GetProducerName())
 	h.add("sequence-id", md.GetSequenceId())
 	h.add("Is-Encrypted", len(md.EncryptionKeys) > 0)
-	if h.add("txn-uncommitted", e.Uncommitted); e.Aborted {
+	h.add("txn-uncommitted", e.Uncommitted)
+	if e.Aborted {
 		h.add("txn-aborted", true)
 	}
 	addOptional(h, "highest-sequence-id", md.HighestSequenceId)

@@ -13,8 +13,8 @@ import (
 	"geminga/pkg/broker/ownership"
 )
 
-// headerForward asks a broker to call the owner itself instead of redirecting. It is for callers that reach only one broker, such as
-// a page in a browser.
+// headerForward asks a broker to call the owner itself instead of redirecting. It is for callers that reach only one broker, such
+// as a page in a browser.
 const headerForward = "Geminga-Forward"
 
 func wantsForwarding(r *http.Request) bool {
@@ -42,7 +42,8 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, at ownership
 	if err != nil {
 		return err
 	}
-	call, err := http.NewRequestWithContext(r.Context(), r.Method, webURL+r.URL.EscapedPath()+"?"+queryAt(r, at), bytes.NewReader(body))
+	call, err := http.NewRequestWithContext(r.Context(), r.Method, webURL+r.URL.EscapedPath()+"?"+queryAt(r, at),
+		bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

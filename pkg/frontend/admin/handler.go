@@ -24,7 +24,9 @@ func New(o Options) (_ http.Handler, err error) {
 	o.EnsureDefaults()
 	o.Client = cmp.Or(o.Client, http.DefaultClient)
 	h := &handler{opts: &o, guard: newGuard(&o)}
-	h.others, err = health.NewHandler(o.Options, func(serve http.HandlerFunc) http.HandlerFunc { return h.guard.require(superuser, serve) })
+	h.others, err = health.NewHandler(o.Options, func(serve http.HandlerFunc) http.HandlerFunc {
+		return h.guard.require(superuser, serve)
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -18,8 +18,13 @@ import (
 func (a *topicsAPI) internalRoutes() []route {
 	return []route{
 		{"GET", pathTopic + "/internalStats", mayLookUp, "ledgers and cursors", a.on.topic(a.serveInternalStats)},
-		{"GET", pathTopic + "/partitioned-internalStats", mayLookUp, "the same of each partition", a.on.topic(a.servePartitionedInternals)},
-		{"GET", pathTopic + "/internal-info", mayLookUp, "the records of a topic and its cursors", a.on.persistent(a.serveInternalInfo)},
+		{
+			"GET", pathTopic + "/partitioned-internalStats", mayLookUp, "the same of each partition",
+			a.on.topic(a.servePartitionedInternals),
+		},
+		{
+			"GET", pathTopic + "/internal-info", mayLookUp, "the records of a topic and its cursors", a.on.persistent(a.serveInternalInfo),
+		},
 		{"GET", pathTopic + "/backlog", mayConsume, "the sizes of ledgers and backlogs", a.on.partition(a.serveBacklog)},
 	}
 }
@@ -46,7 +51,9 @@ func (a *topicsAPI) servePartitionedInternals(name naming.TopicName, w http.Resp
 	if err != nil {
 		return err
 	}
-	all, err := queryPartitions(a.owners, r, name, n, partitionQuery[object]{"/internalStats", func(p naming.TopicName) (object, error) { return a.internalStats(r, p) }})
+	all, err := queryPartitions(a.owners, r, name, n, partitionQuery[object]{
+		"/internalStats", func(p naming.TopicName) (object, error) { return a.internalStats(r, p) },
+	})
 	return reply(w, object{"metadata": partitionsAnswer{Partitions: n, Properties: properties}, "partitions": all}, err)
 }
 
@@ -77,14 +84,16 @@ func (a *topicsAPI) internalStats(r *http.Request, name naming.TopicName) (objec
 			stats["lastLedgerCreatedTimestamp"] = date(in.CurrentSince.UnixMilli())
 		}
 		shown := ledgerStats(int64(l.ID), l.Entries, l.Bytes)
-		if shown["group"] = l.Group; r.URL.Query().Get("metadata") == "true" {
+		shown["group"] = l.Group
+		if r.URL.Query().Get("metadata") == "true" {
 			shown["metadata"] = fmt.Sprintf("LedgerMetadata{group=%d, closed=%t}", l.Group, l.Closed)
 		}
 		ledgers = append(ledgers, shown)
 	}
 	cursors, waiting := object{}, 0
 	for subscription, c := range in.Cursors {
-		if cursors[url.QueryEscape(subscription)] = cursorStats(&c, in.Added); c.Waiting {
+		cursors[url.QueryEscape(subscription)] = cursorStats(&c, in.Added)
+		if c.Waiting {
 			waiting++
 		}
 	}
@@ -157,7 +166,8 @@ func internalInfo(in *topic.Internals) object {
 		cursors[url.QueryEscape(subscription)] = shown
 	}
 	info := recordInfo(in.Record.Version, in.Record.CreatedAt, in.Record.ModifiedAt)
-	if info["ledgers"], info["cursors"] = ledgers, cursors; in.Terminated {
+	info["ledgers"], info["cursors"] = ledgers, cursors
+	if in.Terminated {
 		info["terminatedPosition"] = serving.IDAt(in.Stats.LastConfirmed)
 	}
 	return info
@@ -185,7 +195,8 @@ func (a *topicsAPI) serveBacklog(name naming.TopicName, w http.ResponseWriter, r
 		}
 	}
 	return reply(w, object{
-		"topicName": name.NamespaceName().String() + "/persistent/" + url.QueryEscape(name.Local), "brokerName": (&url.URL{Host: r.Host}).Hostname(),
+		"topicName":   name.NamespaceName().String() + "/persistent/" + url.QueryEscape(name.Local),
+		"brokerName":  (&url.URL{Host: r.Host}).Hostname(),
 		"storageSize": in.Stats.Bytes, "totalMessages": in.Stats.Entries, "messageBacklog": backlog,
 		"dataLedgerDetails": ledgers, "cursorDetails": cursors, "statGeneratedAt": time.Now().UnixMilli(),
 	}, err)

@@ -12,13 +12,14 @@ import (
 // listRoutes serve both domains, because the admin clients ask both for every list.
 func (a *bundlesAPI) listRoutes() []route {
 	get := func(path, description string, list func(naming.NamespaceName, *http.Request) ([]string, error)) route {
-		return route{"GET", path, mayLookUp, description, a.on.namespace(func(ns naming.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-			names, err := list(ns, r)
-			if err == nil {
-				names, err = a.inBundle(ns, r, names)
-			}
-			return replyList(w)(names, err)
-		})}
+		return route{"GET", path, mayLookUp, description,
+			a.on.namespace(func(ns naming.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+				names, err := list(ns, r)
+				if err == nil {
+					names, err = a.inBundle(ns, r, names)
+				}
+				return replyList(w)(names, err)
+			})}
 	}
 	const path = pathAdmin + "/{domain}/{tenant}/{namespace}"
 	return []route{
@@ -55,7 +56,8 @@ func (a *bundlesAPI) topicsByMode(ns naming.NamespaceName, r *http.Request) ([]s
 	return names, err
 }
 
-// NonPersistentTopicsBy returns a function that asks another broker for the non-persistent topics of a namespace that it has open.
+// NonPersistentTopicsBy returns a function that asks another broker for the non-persistent topics of a namespace that it has
+// open.
 func NonPersistentTopicsBy(client *http.Client) func(context.Context, string, naming.NamespaceName) ([]string, error) {
 	return func(ctx context.Context, webURL string, ns naming.NamespaceName) (names []string, err error) {
 		if webURL == "" {

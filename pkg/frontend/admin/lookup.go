@@ -31,7 +31,8 @@ func (f *forwarder) lookupAtCandidate(ctx context.Context, r *http.Request, at o
 func (f *forwarder) serveLookup(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
 	at, err := f.lookups.Locate(ctx, name, authoritative(r))
-	if err == nil && !at.Owned && !at.Provisional && f.opts.Authenticator != nil && !authoritative(r) && f.lookupAtCandidate(ctx, r, at) == nil {
+	if err == nil && !at.Owned && !at.Provisional && f.opts.Authenticator != nil && !authoritative(r) &&
+		f.lookupAtCandidate(ctx, r, at) == nil {
 		at, err = f.lookups.Locate(ctx, name, false)
 	}
 	switch {
@@ -46,6 +47,7 @@ func (f *forwarder) serveLookup(name naming.TopicName, w http.ResponseWriter, r 
 	}
 	web, err := f.clientWebURLs(r, at.Web())
 	return reply(w, lookupAnswer{
-		BrokerURL: service.Plain, BrokerURLTLS: service.TLS, HTTPURL: web.Plain, HTTPURLTLS: web.TLS, NativeURL: service.Plain, BrokerURLSSL: service.TLS,
+		BrokerURL: service.Plain, BrokerURLTLS: service.TLS, HTTPURL: web.Plain, HTTPURLTLS: web.TLS, NativeURL: service.Plain,
+		BrokerURLSSL: service.TLS,
 	}, err)
 }

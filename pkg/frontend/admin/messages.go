@@ -20,11 +20,23 @@ type messagesAPI struct {
 func (a *messagesAPI) messageRoutes() []route {
 	return []route{
 		{"GET", pathPersistent + "/ledger/{ledger}/entry/{entry}", mayConsume, "one entry", a.on.owner(a.serveEntry)},
-		{"GET", pathSubscription + "/position/{n}", mayConsume, "peek at an entry of the backlog; creates a missing subscription", a.on.partition(a.peek)},
-		{"GET", pathTopic + "/examinemessage", mayConsume, "the entry `messagePosition` from `initialPosition`", a.on.partition(a.examine)},
+		{
+			"GET", pathSubscription + "/position/{n}", mayConsume, "peek at an entry of the backlog; creates a missing subscription",
+			a.on.partition(a.peek),
+		},
+		{
+			"GET", pathTopic + "/examinemessage", mayConsume, "the entry `messagePosition` from `initialPosition`",
+			a.on.partition(a.examine),
+		},
 		{"GET", pathTopic + "/lastMessageId", mayConsume, "the id of the last message", a.on.persistent(a.serveLastID)},
-		{"GET", pathTopic + "/messageid/{millis}", mayConsume, "the id of the first message at or after a time", a.on.partition(a.serveIDByTime)},
-		{"GET", pathTopic + "/getMessageIdByIndex", mayConsume, "the id of the entry with the message of an `index`", a.on.partition(a.serveIDByIndex)},
+		{
+			"GET", pathTopic + "/messageid/{millis}", mayConsume, "the id of the first message at or after a time",
+			a.on.partition(a.serveIDByTime),
+		},
+		{
+			"GET", pathTopic + "/getMessageIdByIndex", mayConsume, "the id of the entry with the message of an `index`",
+			a.on.partition(a.serveIDByIndex),
+		},
 	}
 }
 

@@ -48,7 +48,8 @@ func topicOf(r *http.Request) (naming.TopicName, error) {
 	if err != nil {
 		return naming.TopicName{}, fmt.Errorf("%w: %w", naming.ErrBadTopicName, err)
 	}
-	return naming.ParseTopicName(cmp.Or(r.PathValue(pathDomain), naming.Persistent) + "://" + r.PathValue("tenant") + "/" + r.PathValue("namespace") + "/" + local)
+	return naming.ParseTopicName(cmp.Or(r.PathValue(pathDomain), naming.Persistent) + "://" + r.PathValue("tenant") + "/" +
+		r.PathValue("namespace") + "/" + local)
 }
 
 // subscriptionOf is the subscription that a path names. One that cannot be decoded again, such as 100%, was encoded once.
@@ -70,7 +71,8 @@ func escape(name string) string {
 
 // topicPath is the inverse of topicOf.
 func topicPath(name naming.TopicName) string {
-	return fmt.Sprintf("/admin/v2/%s/%s/%s/%s", name.Domain, escape(name.Tenant), escape(name.NamespaceName().Local()), escape(name.Local))
+	return fmt.Sprintf("/admin/v2/%s/%s/%s/%s", name.Domain, escape(name.Tenant),
+		escape(name.NamespaceName().Local()), escape(name.Local))
 }
 
 // subscriptionPath is the inverse of subscriptionOf, below a topicPath.

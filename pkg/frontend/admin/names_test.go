@@ -17,10 +17,14 @@ func TestForwardedPathKeepsNamesOfDots(t *testing.T) {
 		}
 		var got naming.TopicName
 		serve := func(_ http.ResponseWriter, r *http.Request) { got, err = topicOf(r) }
-		rt := newRouter([]section{{routes: []route{{method: "PUT", path: pathSubscription, serve: serve}, {method: "PUT", path: pathTopic, serve: serve}}}})
-		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPut, topicPath(name)+subscriptionPath("s"), nil)
+		rt := newRouter([]section{
+			{routes: []route{{method: "PUT", path: pathSubscription, serve: serve}, {method: "PUT", path: pathTopic, serve: serve}}},
+		})
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPut,
+			topicPath(name)+subscriptionPath("s"), nil)
 		normalize(r.URL)
-		if rt.serve(w, r); err != nil || got != name {
+		rt.serve(w, r)
+		if err != nil || got != name {
 			t.Errorf("%s arrives as %s, error %v, redirect to %q", name, got, err, w.Header().Get("Location"))
 		}
 	}

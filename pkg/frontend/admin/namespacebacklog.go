@@ -17,13 +17,20 @@ func (a *namespacesAPI) namespaceBacklogRoutes() (routes []route) {
 	})
 	remove := a.eachSubscriptionIn(func(ctx context.Context, name naming.TopicName, subscription string) error {
 		c := peerCall{method: http.MethodDelete, subpath: subscriptionPath(subscription)}
-		return a.owners.atOwner(ctx, name, c, func() error { return a.subscriptions.DeleteSubscription(ctx, name, subscription, false) })
+		return a.owners.atOwner(ctx, name, c, func() error {
+			return a.subscriptions.DeleteSubscription(ctx, name, subscription, false)
+		})
 	})
 	for _, path := range []string{pathNamespace, pathBundle} {
 		routes = append(routes,
 			route{"POST", path + "/clearBacklog", mayConsumeAll, "acknowledge everything for all subscriptions", skip},
-			route{"POST", path + "/clearBacklog/{subscription}", mayConsume, "acknowledge everything for the subscriptions of this name", skip},
-			route{"POST", path + "/unsubscribe/{subscription}", mayConsume, "delete the subscriptions of this name that have no consumers", remove})
+			route{
+				"POST", path + "/clearBacklog/{subscription}", mayConsume, "acknowledge everything for the subscriptions of this name", skip,
+			},
+			route{
+				"POST", path + "/unsubscribe/{subscription}", mayConsume,
+				"delete the subscriptions of this name that have no consumers", remove,
+			})
 	}
 	return routes
 }

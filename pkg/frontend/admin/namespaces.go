@@ -103,6 +103,8 @@ func (a *namespacesAPI) deleteNamespace(ns naming.NamespaceName, w http.Response
 
 func (a *namespacesAPI) removeByForce(ctx context.Context) func(naming.TopicName) error {
 	return func(name naming.TopicName) error {
-		return a.owners.atOwner(ctx, name, peerCall{method: http.MethodDelete, force: true}, func() error { return a.topics.DeleteTopic(ctx, name, true) })
+		return a.owners.atOwner(ctx, name, peerCall{method: http.MethodDelete, force: true}, func() error {
+			return a.topics.DeleteTopic(ctx, name, true)
+		})
 	}
 }

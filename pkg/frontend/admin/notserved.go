@@ -15,13 +15,15 @@ func notServedRoutes() (routes []route) {
 		paths   []string
 	}{
 		{"changing the number of transaction coordinators", []string{pathTransactions + "/transactionCoordinator/replicas"}},
-		{"the system topics of transactions", []string{pathTransactions + "/coordinatorInternalStats/*", pathTransactions + "/pendingAckInternalStats/*",
-			pathTransactions + "/transactionBufferInternalStats/*"}},
+		{"the system topics of transactions",
+			[]string{pathTransactions + "/coordinatorInternalStats/*", pathTransactions + "/pendingAckInternalStats/*",
+				pathTransactions + "/transactionBufferInternalStats/*"}},
 		{"functions and connectors", []string{"/admin/v3/functions/*", "/admin/v3/sources/*", "/admin/v3/source/*", "/admin/v3/sinks/*",
 			"/admin/v3/sink/*", pathAdmin + "/functions/*", pathAdmin + "/worker/*", pathAdmin + "/worker-stats/*"}},
 		{"package management", []string{"/admin/v3/packages/*"}},
-		{"admin REST v1", []string{"/admin/{domain}/*", "/admin/namespaces/*", "/admin/properties/*", "/admin/clusters/*", "/admin/brokers/*",
-			"/lookup/v2/destination/*"}},
+		{"admin REST v1",
+			[]string{"/admin/{domain}/*", "/admin/namespaces/*", "/admin/properties/*", "/admin/clusters/*", "/admin/brokers/*",
+				"/lookup/v2/destination/*"}},
 		{"scalable topics", []string{pathAdmin + "/scalable/*"}},
 		{"tiered storage", []string{pathTopic + "/offload", pathNamespace + "/scanOffloadedLedgers"}},
 		{"cluster migration", []string{cluster + "/migrate", pathNamespace + "/migration"}},
@@ -31,7 +33,8 @@ func notServedRoutes() (routes []route) {
 		{"resource groups", []string{pathAdmin + "/resourcegroups/{name}", pathNamespace + "/resourcegroup/*"}},
 		{"resource quotas", []string{pathAdmin + "/resource-quotas/*"}},
 		{"statistics of the JVM, Netty, BookKeeper and the simple load manager", []string{pathAdmin + "/broker-stats/mbeans",
-			pathAdmin + "/broker-stats/allocator-stats/*", pathAdmin + "/broker-stats/bookieops", pathAdmin + "/broker-stats/broker-resource-availability/*"}},
+			pathAdmin + "/broker-stats/allocator-stats/*", pathAdmin + "/broker-stats/bookieops",
+			pathAdmin + "/broker-stats/broker-resource-availability/*"}},
 		{"shutdown by REST (send SIGTERM)", []string{pathAdmin + "/brokers/shutdown"}},
 	} {
 		for _, path := range f.paths {
@@ -40,8 +43,12 @@ func notServedRoutes() (routes []route) {
 	}
 	// These two match any word after a namespace, which is more likely a mistyped policy.
 	return append(routes,
-		notImplementedIf("DELETE", "/{bundle}", "deleting one bundle", func(r *http.Request) bool { return strings.HasPrefix(r.PathValue("bundle"), "0x") }),
-		notImplementedIf("GET", "/{group}", "listing an anti-affinity group", func(r *http.Request) bool { return r.PathValue("namespace") == "antiAffinity" }))
+		notImplementedIf("DELETE", "/{bundle}", "deleting one bundle", func(r *http.Request) bool {
+			return strings.HasPrefix(r.PathValue("bundle"), "0x")
+		}),
+		notImplementedIf("GET", "/{group}", "listing an anti-affinity group", func(r *http.Request) bool {
+			return r.PathValue("namespace") == "antiAffinity"
+		}))
 }
 
 func notImplementedIf(method, below, feature string, meant func(*http.Request) bool) route {

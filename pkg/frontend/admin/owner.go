@@ -27,7 +27,8 @@ type forwarder struct {
 	catalog   Catalog
 }
 
-var errNoWebURL = errors.New("the broker that serves the topic has no HTTP address, or no webServicePortTls for a request by https")
+var errNoWebURL = errors.New(
+	"the broker that serves the topic has no HTTP address, or no webServicePortTls for a request by https")
 
 const (
 	queryAuthoritative = "authoritative"
@@ -49,7 +50,9 @@ func (f *forwarder) hereOrRedirect(w http.ResponseWriter, r *http.Request, name 
 }
 
 // plainOrPartitioned calls plain on the owner of a topic without partitions, and partitioned on any broker.
-func (f *forwarder) plainOrPartitioned(w http.ResponseWriter, r *http.Request, name naming.TopicName, plain func() error, partitioned func(n int) error) error {
+func (f *forwarder) plainOrPartitioned(
+	w http.ResponseWriter, r *http.Request, name naming.TopicName, plain func() error, partitioned func(n int) error,
+) error {
 	switch n, err := f.catalog.Partitions(r.Context(), name); {
 	case err != nil:
 		return err

@@ -25,11 +25,15 @@ type placed struct {
 func (p *placed) Locate(_ context.Context, n naming.TopicName, authoritative bool) (ownership.Location, error) {
 	switch {
 	case strings.HasPrefix(n.Local, "here"), strings.HasPrefix(n.Local, "free") && authoritative:
-		return ownership.Location{Here: true, Owned: true, Addresses: ownership.Addresses{ServiceURL: "pulsar://me", WebURL: "http://me"}}, nil
+		return ownership.Location{
+			Here: true, Owned: true, Addresses: ownership.Addresses{ServiceURL: "pulsar://me", WebURL: "http://me"},
+		}, nil
 	case strings.HasPrefix(n.Local, "mute"):
 		return ownership.Location{Owned: true, Addresses: ownership.Addresses{ServiceURL: "pulsar://other"}}, nil
 	}
-	return ownership.Location{Owned: !strings.HasPrefix(n.Local, "free"), Addresses: ownership.Addresses{ServiceURL: "pulsar://other", WebURL: p.other}}, nil
+	return ownership.Location{
+		Owned: !strings.HasPrefix(n.Local, "free"), Addresses: ownership.Addresses{ServiceURL: "pulsar://other", WebURL: p.other},
+	}, nil
 }
 
 func (p *placed) CreateTopic(_ context.Context, n naming.TopicName) error {
@@ -128,11 +132,13 @@ func TestDeletePartitionsElsewhere(t *testing.T) {
 	} {
 		other.asked, other.fail = nil, c.fail
 		code, body := do(h, "DELETE", path, "")
-		if asked := strings.Join(other.asked, ", "); code != c.code || !strings.Contains(body, c.want) || asked != "delete here-partition-0 true" {
+		asked := strings.Join(other.asked, ", ")
+		if code != c.code || !strings.Contains(body, c.want) || asked != "delete here-partition-0 true" {
 			t.Errorf("%d %s, asked %q", code, body, asked)
 		}
 	}
-	if code, body := do(h, "DELETE", strings.Replace(path, "there", "mute", 1), ""); code != 503 || !strings.Contains(body, errNoWebURL.Error()) {
+	if code, body := do(h, "DELETE", strings.Replace(path, "there", "mute", 1), ""); code != 503 ||
+		!strings.Contains(body, errNoWebURL.Error()) {
 		t.Errorf("broker without HTTP: %d %s", code, body)
 	}
 	server.Close()

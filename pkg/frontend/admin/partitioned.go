@@ -26,13 +26,17 @@ func topicSubpath(r *http.Request) string {
 }
 
 // changeTopic makes a change to a topic, or to each of its partitions, and answers 204.
-func (f *forwarder) changeTopic(w http.ResponseWriter, r *http.Request, name naming.TopicName, body any, change func(naming.TopicName) error) error {
+func (f *forwarder) changeTopic(
+	w http.ResponseWriter, r *http.Request, name naming.TopicName, body any, change func(naming.TopicName) error,
+) error {
 	return f.plainOrPartitioned(w, r, name, func() error { return replyNoContent(w, change(name)) }, func(n int) error {
 		return replyNoContent(w, f.changePartitions(r, name, n, body, change))
 	})
 }
 
-func (f *forwarder) changePartitions(r *http.Request, name naming.TopicName, n int, body any, change func(naming.TopicName) error) error {
+func (f *forwarder) changePartitions(
+	r *http.Request, name naming.TopicName, n int, body any, change func(naming.TopicName) error,
+) error {
 	c := peerCall{method: r.Method, subpath: topicSubpath(r), body: body}
 	return onEachPartition(name, n, func(p naming.TopicName) error {
 		return f.atOwner(r.Context(), p, c, func() error { return change(p) })
@@ -60,7 +64,9 @@ func onEachPartition(name naming.TopicName, n int, do func(naming.TopicName) err
 func unknownPath(err error) bool { return strings.Contains(err.Error(), errNoPath.Error()+": /") }
 
 // queryPartitions asks the owner of each partition, and returns the answers by the partitions' full names.
-func queryPartitions[T any](f *forwarder, r *http.Request, name naming.TopicName, n int, q partitionQuery[T]) (map[string]T, error) {
+func queryPartitions[T any](
+	f *forwarder, r *http.Request, name naming.TopicName, n int, q partitionQuery[T],
+) (map[string]T, error) {
 	answers := make([]*T, n)
 	err := onEachPartition(name, n, func(p naming.TopicName) error {
 		var v T

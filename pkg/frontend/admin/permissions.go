@@ -16,7 +16,8 @@ func (a *policiesAPI) permissionRoutes() (routes []route) {
 	const (
 		ofRoles         = withAuthorization + "the actions of roles"
 		ofSubscriptions = withAuthorization + "the only roles that may use a subscription"
-		ofTopics        = withAuthorization + "the actions of roles on a list of topics; the caller must be an admin of all their tenants"
+		ofTopics        = withAuthorization +
+			"the actions of roles on a list of topics; the caller must be an admin of all their tenants"
 	)
 	for _, path := range []string{pathNamespace + "/permissions", pathTopic + "/permissions"} {
 		routes = append(routes, route{"GET", path, tenantAdmin, ofRoles, a.inScope(getPermissions)},
@@ -25,7 +26,9 @@ func (a *policiesAPI) permissionRoutes() (routes []route) {
 	}
 	return append(routes, []route{
 		{"GET", pathNamespace + "/permissions/subscription", tenantAdmin, ofSubscriptions, a.inScope(getSubscriptionRoles)},
-		{"POST", pathNamespace + "/permissions/subscription/{subscription}", tenantAdmin, ofSubscriptions, a.inScope(grantSubscription)},
+		{
+			"POST", pathNamespace + "/permissions/subscription/{subscription}", tenantAdmin, ofSubscriptions, a.inScope(grantSubscription),
+		},
 		{"DELETE", pathNamespace + "/permissions/{subscription}/{role}", tenantAdmin, ofSubscriptions, a.inScope(revokeSubscription)},
 		{"POST", pathAdmin + "/namespaces/grantPermissionsOnTopics", anybody, ofTopics, a.onTopics(policyScope.grant)},
 		{"POST", pathAdmin + "/namespaces/revokePermissionsOnTopics", anybody, ofTopics,
@@ -67,7 +70,9 @@ func (sc policyScope) revoke(role string) error {
 	if err := sc.edit(func(p *policies) { delete(p.Permissions.Roles, role) }); err != nil || sc.topic == nil {
 		return err
 	}
-	return sc.broker.EditNamespacePolicies(sc.r.Context(), sc.namespace, func(p *policies) { delete(p.Permissions.Topics[sc.topic.String()], role) })
+	return sc.broker.EditNamespacePolicies(sc.r.Context(), sc.namespace, func(p *policies) {
+		delete(p.Permissions.Topics[sc.topic.String()], role)
+	})
 }
 
 // onTopics makes the changes of a list one after the other, up to the first that fails; none unless all are allowed.
@@ -80,7 +85,8 @@ func (a *policiesAPI) onTopics(change func(sc policyScope, role string, actions 
 		err := readJSON(r, &changes)
 		names := make([]naming.TopicName, len(changes))
 		for i := 0; err == nil && i < len(changes); i++ {
-			if names[i], err = naming.ParseTopicName(changes[i].Topic); err == nil {
+			names[i], err = naming.ParseTopicName(changes[i].Topic)
+			if err == nil {
 				err = a.guard.authorize(r, authz.OnTopic(tenantAdmin, names[i], ""))
 			}
 		}
@@ -109,7 +115,8 @@ func revokeSubscription(sc policyScope) error {
 	return sc.change(func(p *policies) {
 		all := &p.Permissions.Subscriptions
 		left := slices.DeleteFunc((*all)[subscription], func(r string) bool { return r == role })
-		if put(all, subscription, left); len(left) == 0 {
+		put(all, subscription, left)
+		if len(left) == 0 {
 			delete(*all, subscription)
 		}
 	})

@@ -26,7 +26,8 @@ type policiesAPI struct {
 }
 
 func (a *policiesAPI) policyRoutes() (routes []route) {
-	for _, row := range slices.Concat(storagePolicies(), limitPolicies(), clientPolicies(), replicationPolicies(), storedOnlyPolicies()) {
+	for _, row := range slices.Concat(storagePolicies(), limitPolicies(), clientPolicies(), replicationPolicies(),
+		storedOnlyPolicies()) {
 		add := func(root string, p policyPath) {
 			if p.name != "" {
 				path, set := root+"/"+p.name, a.inScope(p.set(row.field))
@@ -38,7 +39,9 @@ func (a *policiesAPI) policyRoutes() (routes []route) {
 		add(pathNamespace, row.ofNamespace)
 		add(pathTopic, row.ofTopic)
 	}
-	quotas := a.inScope(policyPath{unset: struct{}{}}.get(field(func(p *policies) *map[string]*policy.BacklogQuota { return &p.BacklogQuotas })))
+	quotas := a.inScope(policyPath{unset: struct{}{}}.get(field(func(p *policies) *map[string]*policy.BacklogQuota {
+		return &p.BacklogQuotas
+	})))
 	return append(routes,
 		route{"DELETE", pathNamespace + "/removeOffloadPolicies", tenantAdmin, noOffload, a.inScope(func(sc policyScope) error {
 			return sc.change(func(p *policies) { p.Offload = nil })
@@ -67,9 +70,11 @@ func storagePolicies() []policyRow {
 			field(func(p *policies) **policy.Retention { return &p.Retention })},
 		{byPost("messageTTL"), byQuery("messageTTL"), "seconds after which a message is acknowledged for all subscriptions",
 			field(func(p *policies) **int32 { return &p.MessageTTL })},
-		{byPost("backlogQuota"), byPost("backlogQuota"), "the largest or oldest backlog, by `backlogQuotaType`, and what happens beyond",
+		{byPost("backlogQuota"), byPost("backlogQuota"),
+			"the largest or oldest backlog, by `backlogQuotaType`, and what happens beyond",
 			entry(quotaKind, func(p *policies) *map[string]*policy.BacklogQuota { return &p.BacklogQuotas })},
-		{byPost("subscriptionExpirationTime"), byQuery("subscriptionExpirationTime"), "minutes after which an unused subscription is deleted",
+		{byPost("subscriptionExpirationTime"), byQuery("subscriptionExpirationTime"),
+			"minutes after which an unused subscription is deleted",
 			field(func(p *policies) **int32 { return &p.SubscriptionExpiration })},
 		{byPost("inactiveTopicPolicies"), byPost("inactiveTopicPolicies"), "whether and when an unused topic is deleted",
 			field(func(p *policies) **policy.InactiveTopics { return &p.InactiveTopics })},
@@ -80,7 +85,8 @@ func storagePolicies() []policyRow {
 
 func limitPolicies() []policyRow {
 	return []policyRow{
-		{byPost("publishRate").or(noContent{}), byPost("publishRate").or(noContent{}), "messages and bytes a second into each topic or partition",
+		{byPost("publishRate").or(noContent{}), byPost("publishRate").or(noContent{}),
+			"messages and bytes a second into each topic or partition",
 			entry(thisCluster, func(p *policies) *map[string]*policy.PublishRate { return &p.PublishRate })},
 		{byPost("dispatchRate"), byPost("dispatchRate"), "messages and bytes a period out of each topic or partition",
 			entry(thisCluster, func(p *policies) *map[string]*policy.DispatchRate { return &p.DispatchRate })},
@@ -98,13 +104,15 @@ func limitPolicies() []policyRow {
 			field(func(p *policies) **int32 { return &p.MaxProducers })},
 		{byPost("maxConsumersPerTopic"), byPost("maxConsumers"), "most consumers of a topic",
 			field(func(p *policies) **int32 { return &p.MaxConsumers })},
-		{byPost("maxConsumersPerSubscription"), byPost("maxConsumersPerSubscription").or(noContent{}), "most consumers of a subscription",
+		{byPost("maxConsumersPerSubscription"), byPost("maxConsumersPerSubscription").or(noContent{}),
+			"most consumers of a subscription",
 			field(func(p *policies) **int32 { return &p.MaxConsumersPerSubscription })},
 		{byPost("maxSubscriptionsPerTopic"), byPost("maxSubscriptionsPerTopic").or(noContent{}), "most subscriptions of a topic",
 			field(func(p *policies) **int32 { return &p.MaxSubscriptions })},
 		{byPost("maxUnackedMessagesPerConsumer"), byPost("maxUnackedMessagesOnConsumer"), "most unacknowledged messages of a consumer",
 			field(func(p *policies) **int32 { return &p.MaxUnackedPerConsumer })},
-		{byPost("maxUnackedMessagesPerSubscription"), byPost("maxUnackedMessagesOnSubscription"), "most unacknowledged messages of a subscription",
+		{byPost("maxUnackedMessagesPerSubscription"), byPost("maxUnackedMessagesOnSubscription"),
+			"most unacknowledged messages of a subscription",
 			field(func(p *policies) **int32 { return &p.MaxUnackedPerSubscription })},
 		{policyPath{}, byPost("maxMessageSize").or(noContent{}), "most bytes of a message or batch, with its metadata",
 			field(func(p *policies) **int32 { return &p.MaxMessageSize })},
@@ -115,27 +123,33 @@ func clientPolicies() []policyRow {
 	return []policyRow{
 		{byPost("deduplication"), byPost("deduplicationEnabled"), "whether resent messages are stored only once",
 			field(func(p *policies) **bool { return &p.Deduplication })},
-		{byPost("deduplicationSnapshotInterval"), byPost("deduplicationSnapshotInterval"), "seconds between two snapshots of sequence ids",
+		{byPost("deduplicationSnapshotInterval"), byPost("deduplicationSnapshotInterval"),
+			"seconds between two snapshots of sequence ids",
 			field(func(p *policies) **int32 { return &p.DeduplicationInterval })},
-		{byPost("delayedDelivery"), byPost("delayedDelivery"), "whether messages wait for their time, how exactly, and how long at most",
+		{byPost("delayedDelivery"), byPost("delayedDelivery"),
+			"whether messages wait for their time, how exactly, and how long at most",
 			field(func(p *policies) **policy.DelayedDelivery { return &p.DelayedDelivery })},
 		{byPost("autoTopicCreation"), policyPath{}, "whether clients create topics, and with how many partitions",
 			field(func(p *policies) **policy.AutoTopicCreation { return &p.AutoTopicCreation })},
 		{byPost("autoSubscriptionCreation"), byPost("autoSubscriptionCreation"), "whether clients create durable subscriptions",
 			field(func(p *policies) **policy.AutoSubscriptionCreation { return &p.AutoSubscriptionCreation })},
-		{byPost("subscriptionTypesEnabled").or([]string{}), byPost("subscriptionTypesEnabled").or([]string{}), "the types that consumers may subscribe with",
+		{byPost("subscriptionTypesEnabled").or([]string{}), byPost("subscriptionTypesEnabled").or([]string{}),
+			"the types that consumers may subscribe with",
 			field(func(p *policies) *[]string { return &p.SubscriptionTypes })},
 		{byPost("encryptionRequired").or(false), policyPath{}, "whether producers must encrypt",
 			field(func(p *policies) *bool { return &p.EncryptionRequired })},
-		{byPut("schemaCompatibilityStrategy").or(schema.Undefined), byPut("schemaCompatibilityStrategy").neverGlobal(), "how a schema may change",
+		{byPut("schemaCompatibilityStrategy").or(schema.Undefined), byPut("schemaCompatibilityStrategy").neverGlobal(),
+			"how a schema may change",
 			field(func(p *policies) *schema.Strategy { return &p.SchemaStrategy })},
 		{byPut("schemaAutoUpdateCompatibilityStrategy"), policyPath{}, "the older form of `schemaCompatibilityStrategy`",
 			field(func(p *policies) *string { return &p.AutoUpdateStrategy })},
 		{byPost("isAllowAutoUpdateSchema").orApplied(), policyPath{}, "whether clients may add schemas",
 			field(func(p *policies) **bool { return &p.AutoUpdateSchema })},
-		{byPost("schemaValidationEnforced").or(false), byPost("schemaValidationEnforced").or(false), "whether producers need a schema where the topic has one",
+		{byPost("schemaValidationEnforced").or(false), byPost("schemaValidationEnforced").or(false),
+			"whether producers need a schema where the topic has one",
 			field(func(p *policies) **bool { return &p.SchemaValidation })},
-		{byPost("subscriptionAuthMode").or("None"), policyPath{}, withAuthorization + "with `Prefix`, a subscription's name must begin with the role",
+		{byPost("subscriptionAuthMode").or("None"), policyPath{},
+			withAuthorization + "with `Prefix`, a subscription's name must begin with the role",
 			field(func(p *policies) *string { return &p.SubscriptionAuthMode })},
 	}
 }
@@ -171,7 +185,8 @@ func storedOnlyPolicies() []policyRow {
 			field(func(p *policies) **int64 { return &p.OffloadThresholdSeconds })},
 		{byPut("offloadDeletionLagMs"), policyPath{}, noOffload,
 			field(func(p *policies) **int64 { return &p.OffloadDeletionLag })},
-		{byCall("dispatcherPauseOnAckStatePersistent"), byCall("dispatcherPauseOnAckStatePersistent"), noEffect + "dispatch does not wait for cursors",
+		{byCall("dispatcherPauseOnAckStatePersistent"), byCall("dispatcherPauseOnAckStatePersistent"),
+			noEffect + "dispatch does not wait for cursors",
 			field(func(p *policies) *bool { return &p.PauseOnAckState })},
 		{byPost("allowedTopicPropertyKeysForMetrics"), policyPath{}, noEffect + "properties do not become labels",
 			field(func(p *policies) *[]string { return &p.MetricProperties })},
@@ -190,7 +205,9 @@ func quotaKind(sc policyScope) string {
 
 // namedDispatchRate falls back on the rate of all subscriptions when it is asked what applies.
 func namedDispatchRate() policyField {
-	f := entry(func(sc policyScope) string { return subscriptionOf(sc.r) }, func(p *policies) *map[string]*policy.DispatchRate { return &p.NamedDispatchRate })
+	f := entry(func(sc policyScope) string {
+		return subscriptionOf(sc.r)
+	}, func(p *policies) *map[string]*policy.DispatchRate { return &p.NamedDispatchRate })
 	return policyField{parse: f.parse, get: func(sc policyScope, p *policies) any {
 		if sc.r.URL.Query().Get("applied") == "true" {
 			return cmp.Or(f.get(sc, p), ifSet(p.SubscriptionDispatchRate[thisCluster(sc)]))

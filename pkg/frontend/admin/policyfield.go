@@ -36,7 +36,8 @@ func entry[T any](key func(policyScope) string, at func(*policies) *map[string]*
 		parse: func(sc policyScope, text []byte) (func(*policies), error) {
 			value, err := decodePolicy[*T](text)
 			return func(p *policies) {
-				if put(at(p), key(sc), value); value == nil {
+				put(at(p), key(sc), value)
+				if value == nil {
 					delete(*at(p), key(sc))
 				}
 			}, err
@@ -63,7 +64,8 @@ func decodePolicy[T any](text []byte) (value T, _ error) {
 	return value, nil
 }
 
-// policyPath is the path of a policy below a namespace or a topic, with GET, DELETE and a method that sets it. The zero value: there is none.
+// policyPath is the path of a policy below a namespace or a topic, with GET, DELETE and a method that sets it. The zero value:
+// there is none.
 type policyPath struct {
 	method, name string
 	parameter    string                              // of the query, if the value is not in the body

@@ -10,7 +10,8 @@ import (
 	"geminga/pkg/messaging/policy"
 )
 
-// policyInForce is a policy with the level that its value comes from, and the request that changes it at the level that was asked.
+// policyInForce is a policy with the level that its value comes from, and the request that changes it at the level that was
+// asked.
 type policyInForce struct {
 	Name        string `json:"name"`
 	Description string `json:"description"`
@@ -59,8 +60,10 @@ func servePoliciesInForce(sc policyScope) error {
 		switch {
 		case strings.Contains(name, "{"), sc.topic == nil && row.ofNamespace.name == "":
 		case name == "backlogQuota":
-			bySize, byAge := row.inForce(sc, levels, name, nil), row.inForce(sc, levels, name+"ByAge", url.Values{"backlogQuotaType": {policy.QuotaOfAge}})
-			bySize.Description, byAge.Description = "the largest backlog, and what happens beyond", "the oldest backlog, and what happens beyond"
+			bySize, byAge := row.inForce(sc, levels, name, nil), row.inForce(sc, levels, name+"ByAge",
+				url.Values{"backlogQuotaType": {policy.QuotaOfAge}})
+			bySize.Description, byAge.Description = "the largest backlog, and what happens beyond",
+				"the oldest backlog, and what happens beyond"
 			shown = append(shown, bySize, byAge)
 		default:
 			shown = append(shown, row.inForce(sc, levels, name, nil))

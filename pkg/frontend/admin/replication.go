@@ -15,7 +15,10 @@ func (a *subscriptionsAPI) replicationRoutes() []route {
 	const status = pathSubscription + "/replicatedSubscriptionStatus"
 	const move = pathTopic + "/replicationSource/{cluster}/move"
 	return []route{
-		{"GET", status, mayConsume, "whether a subscription's position goes to other clusters, for each partition", a.on.persistent(a.serveReplicated)},
+		{
+			"GET", status, mayConsume, "whether a subscription's position goes to other clusters, for each partition",
+			a.on.persistent(a.serveReplicated),
+		},
 		{"POST", status, mayConsume, "say whether it does", a.on.persistent(a.setReplicated)},
 		{"POST", pathSubscription + "/acknowledgeReplicated", mayConsume,
 			"acknowledge what has come from `cluster`, up to `ledgerId` and `entryId` there (not in Pulsar)", a.on.partition(a.carry)},
@@ -110,8 +113,8 @@ func (a *subscriptionsAPI) resetSource(name naming.TopicName, w http.ResponseWri
 	})
 }
 
-// copyPartitions gives a topic its partitions in the clusters that it is replicated to, before a client there can create it without
-// any. A failure is only a warning: the replicators try again with the first message.
+// copyPartitions gives a topic its partitions in the clusters that it is replicated to, before a client there can create it
+// without any. A failure is only a warning: the replicators try again with the first message.
 func (a *topicsAPI) copyPartitions(name naming.TopicName, w http.ResponseWriter, r *http.Request) {
 	if a.replicators == nil || onlyLocal(r.URL.Query()) {
 		return
@@ -123,5 +126,6 @@ func (a *topicsAPI) copyPartitions(name naming.TopicName, w http.ResponseWriter,
 
 // onlyLocal reports a request of another cluster, which is not passed on.
 func onlyLocal(query url.Values) bool {
-	return query.Get("createLocalTopicOnly") == "true" || query.Get("updateLocalTopicOnly") == "true" || query.Get("updateLocalOnly") == "true"
+	return query.Get("createLocalTopicOnly") == "true" || query.Get("updateLocalTopicOnly") == "true" ||
+		query.Get("updateLocalOnly") == "true"
 }

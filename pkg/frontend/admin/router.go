@@ -85,7 +85,8 @@ func (rt router) serve(w http.ResponseWriter, r *http.Request) bool {
 	slices.Sort(allowed)
 	methods := strings.Join(slices.Compact(allowed), ", ")
 	w.Header().Set("Allow", methods)
-	health.WriteReason(w, http.StatusMethodNotAllowed, errNoPath.Error()+" for the method "+r.Method+", only for "+methods+": "+r.URL.Path)
+	health.WriteReason(w, http.StatusMethodNotAllowed,
+		errNoPath.Error()+" for the method "+r.Method+", only for "+methods+": "+r.URL.Path)
 	return true
 }
 

@@ -20,7 +20,8 @@ type route struct {
 
 // changes reports whether a request to the route may change something. A few of Pulsar's do that by GET.
 func (row *route) changes(r *http.Request) bool {
-	return !onlyReads(r.Method) || row.path == pathSubscription+"/position/{n}" || strings.HasSuffix(row.path, "/backlog-quota-check")
+	return !onlyReads(r.Method) || row.path == pathSubscription+"/position/{n}" ||
+		strings.HasSuffix(row.path, "/backlog-quota-check")
 }
 
 func onlyReads(method string) bool { return method == http.MethodGet || method == http.MethodHead }
@@ -63,7 +64,9 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	brokers := &brokersAPI{adapt, owners, ps, o.Health != nil, b.Brokers, b.DynamicConfig}
 	configuration := &configurationAPI{adapt, b.DynamicConfig}
 	bundles := &bundlesAPI{adapt, owners, b.Namespaces, b.TopicLists, b.Lookups, b.Bundles}
-	namespaces := &namespacesAPI{adapt, owners, bundles, b.Tenants, b.Namespaces, b.Policies, b.Topics, b.Subscriptions, b.ForceDeleter}
+	namespaces := &namespacesAPI{
+		adapt, owners, bundles, b.Tenants, b.Namespaces, b.Policies, b.Topics, b.Subscriptions, b.ForceDeleter,
+	}
 	subscriptions := &subscriptionsAPI{adapt, owners, b.Catalog, b.Topics, b.Subscriptions, b.Messages}
 	topics := &topicsAPI{adapt, owners, subscriptions, b.Catalog, b.Topics, b.Policies, b.Replicators}
 	messages := &messagesAPI{adapt, owners, b.Messages}
@@ -97,7 +100,10 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Statistics", stats.statsRoutes()},
 		{"Schemas", schemas.schemaRoutes()},
 		{"Transactions", txns.transactionRoutes()},
-		{"Beyond Pulsar", slices.Concat(session.sessionRoutes(), survey.surveyRoutes(), browsing.browseRoutes(), policies.levelRoutes())},
+		{
+			"Beyond Pulsar", slices.Concat(session.sessionRoutes(), survey.surveyRoutes(), browsing.browseRoutes(),
+				policies.levelRoutes()),
+		},
 		{"Kafka's groups, configs and offsets", kafka.kafkaRoutes()},
 		{"Not served", notServedRoutes()},
 	}

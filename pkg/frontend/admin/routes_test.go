@@ -18,12 +18,15 @@ import (
 var update = flag.Bool("update", false, "rewrite the tables of docs/reference/admin.md")
 
 func allRoutes() []section {
-	return routes(&Options{Broker: &Broker{}, Options: health.Options{Health: func(context.Context) error { return nil }}}, &guard{}, &health.Handler{})
+	return routes(&Options{
+		Broker: &Broker{}, Options: health.Options{Health: func(context.Context) error { return nil }},
+	}, &guard{}, &health.Handler{})
 }
 
 // tableOf has a row for neighbours that do the same.
 func tableOf(s section) string {
-	short := strings.NewReplacer(pathNamespace, "NS", pathTopic, "TOPIC", pathPersistent, "PERSISTENT", pathAdmin+"/", "", pathOwn, "OWN", pathTopicName, "/TOPIC")
+	short := strings.NewReplacer(pathNamespace, "NS", pathTopic, "TOPIC", pathPersistent, "PERSISTENT", pathAdmin+"/", "", pathOwn,
+		"OWN", pathTopicName, "/TOPIC")
 	text := "\n### " + s.title + "\n\n| request | what | needs |\n|---|---|---|\n"
 	var methods, requests []string
 	for i, r := range s.routes {
@@ -32,7 +35,8 @@ func tableOf(s section) string {
 			next = s.routes[i+1]
 		}
 		same := next.description == r.description && next.needs == r.needs
-		if methods = append(methods, strings.Trim(r.method, "*")); !same || next.path != r.path {
+		methods = append(methods, strings.Trim(r.method, "*"))
+		if !same || next.path != r.path {
 			requests, methods = append(requests, strings.TrimSpace(strings.Join(methods, ", ")+" `"+short.Replace(r.path)+"`")), nil
 		}
 		if !same {

@@ -71,7 +71,8 @@ func readSchema(body io.Reader) (s schema.Schema, err error) {
 		return s, fmt.Errorf(`%w: the body must be {"type":…,"schema":…,"properties":{…}}: %w`, errBadSchemaRequest, err)
 	}
 	s = schema.Schema{Data: []byte(posted.Schema), Properties: posted.Properties}
-	switch s.Type, err = schema.ParseType(posted.Type); s.Type {
+	s.Type, err = schema.ParseType(posted.Type)
+	switch s.Type {
 	case schema.Bytes: // the binary protocol has no number for it
 		s.Type = schema.None
 	case schema.KeyValue:

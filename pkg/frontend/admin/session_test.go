@@ -18,7 +18,8 @@ import (
 func session(t *testing.T, cluster *bookietest.Cluster, script string) {
 	t.Helper()
 	client := cluster.Client()
-	s, err := broker.Open(t.Context(), broker.Options{Bookies: client, Store: client, Watch: client.Watch}, pulsar.New(pulsar.Options{ListenAddress: "127.0.0.1:0"}))
+	s, err := broker.Open(t.Context(), broker.Options{Bookies: client, Store: client, Watch: client.Watch},
+		pulsar.New(pulsar.Options{ListenAddress: "127.0.0.1:0"}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +69,8 @@ func TestPathsBetweenBrokers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		newHandler(t, brokerOptions(k)).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("DELETE", topicPath(topic)+subscriptionPath(name), nil))
+		newHandler(t, brokerOptions(k)).ServeHTTP(httptest.NewRecorder(),
+			httptest.NewRequest("DELETE", topicPath(topic)+subscriptionPath(name), nil))
 		if want := fmt.Sprintf("[delete %s of %s false]", name, topic.Local); fmt.Sprint(k.asked) != want {
 			t.Errorf("%q instead of %s", k.asked, want)
 		}

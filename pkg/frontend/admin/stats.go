@@ -33,10 +33,22 @@ func (a *statsAPI) statsRoutes() []route {
 	const brokerStats = pathAdmin + "/broker-stats"
 	return []route{
 		{"GET", pathTopic + "/stats", mayLookUp, "rates, backlogs, producers and consumers", a.on.owner(a.serveStats)},
-		{"GET", pathTopic + "/partitioned-stats", mayLookUp, "the same of all partitions, and their sum", a.on.topic(a.servePartitionedStats)},
-		{"GET", brokerStats + "/topics", superuser, "figures of all topics that are open on this broker", a.on.broker(a.serveTopicSummaries)},
-		{"GET", brokerStats + "/metrics", superuser, "metrics of namespaces, cache and connections as JSON", a.on.broker(a.serveMetricSets)},
-		{"GET", brokerStats + "/load-report", superuser, "CPU, memory and traffic by bundle; 204 from a standalone", a.on.broker(a.serveLoadReport)},
+		{
+			"GET", pathTopic + "/partitioned-stats", mayLookUp, "the same of all partitions, and their sum",
+			a.on.topic(a.servePartitionedStats),
+		},
+		{
+			"GET", brokerStats + "/topics", superuser, "figures of all topics that are open on this broker",
+			a.on.broker(a.serveTopicSummaries),
+		},
+		{
+			"GET", brokerStats + "/metrics", superuser, "metrics of namespaces, cache and connections as JSON",
+			a.on.broker(a.serveMetricSets),
+		},
+		{
+			"GET", brokerStats + "/load-report", superuser, "CPU, memory and traffic by bundle; 204 from a standalone",
+			a.on.broker(a.serveLoadReport),
+		},
 	}
 }
 
@@ -77,7 +89,8 @@ func (a *statsAPI) servePartitionedStats(name naming.TopicName, w http.ResponseW
 	query := r.URL.Query()
 	query.Del(queryAuthoritative)
 	all := partitionedStats{Metadata: partitionsAnswer{Partitions: n}, Partitions: map[string]*topicstats.Topic{}}
-	if all.Metadata.Properties, err = topicProperties(r.Context(), a.policies, name); err != nil {
+	all.Metadata.Properties, err = topicProperties(r.Context(), a.policies, name)
+	if err != nil {
 		return err
 	}
 	all.Merge(&topicstats.Topic{}) // so that lists are empty, not null, when no partition has been used
@@ -106,10 +119,11 @@ func (a *statsAPI) servePartitionedStats(name naming.TopicName, w http.ResponseW
 
 func (a *statsAPI) statsAtOwner(ctx context.Context, name naming.TopicName, query url.Values) (*topicstats.Topic, error) {
 	stats := &topicstats.Topic{}
-	err := a.owners.atOwner(ctx, name, peerCall{method: http.MethodGet, subpath: "/stats", query: query, answer: stats}, func() (err error) {
-		stats, err = a.statsHere(ctx, name, query)
-		return err
-	})
+	err := a.owners.atOwner(ctx, name,
+		peerCall{method: http.MethodGet, subpath: "/stats", query: query, answer: stats}, func() (err error) {
+			stats, err = a.statsHere(ctx, name, query)
+			return err
+		})
 	return stats, err
 }
 

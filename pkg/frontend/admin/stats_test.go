@@ -24,7 +24,9 @@ func (halves) Partitions(_ context.Context, n naming.TopicName) (int, error) {
 }
 
 func (b halves) Locate(_ context.Context, n naming.TopicName, _ bool) (ownership.Location, error) {
-	return ownership.Location{Here: b.other == "" || n.Partition%2 == 0, Owned: true, Addresses: ownership.Addresses{WebURL: b.other}}, nil
+	return ownership.Location{
+		Here: b.other == "" || n.Partition%2 == 0, Owned: true, Addresses: ownership.Addresses{WebURL: b.other},
+	}, nil
 }
 
 func (halves) StatsOf(_ context.Context, n naming.TopicName, o topicstats.Options) (*topicstats.Topic, error) {
@@ -37,8 +39,11 @@ func (halves) StatsOf(_ context.Context, n naming.TopicName, o topicstats.Option
 		s.Consumers = []topicstats.Consumer{both[n.Partition%2], both[1-n.Partition%2]}
 	}
 	return &topicstats.Topic{
-		MsgInCounter: 1, BytesInCounter: 100, TopicCreationTimeStamp: int64(100 - n.Partition), LastPublishTimeStamp: int64(n.Partition),
-		Publishers: []topicstats.Publisher{{ProducerName: n.Local, MsgRateIn: 1}}, Subscriptions: map[string]*topicstats.Subscription{"s": s},
+		MsgInCounter: 1, BytesInCounter: 100, TopicCreationTimeStamp: int64(100 - n.Partition),
+		LastPublishTimeStamp: int64(n.Partition),
+		Publishers: []topicstats.Publisher{
+			{ProducerName: n.Local, MsgRateIn: 1},
+		}, Subscriptions: map[string]*topicstats.Subscription{"s": s},
 	}, nil
 }
 
@@ -55,8 +60,10 @@ func TestPartitionedStats(t *testing.T) {
 	}
 	st := get("persistent/t/n/p/partitioned-stats", 200)
 	s, first := st.Subscriptions["s"], st.Partitions["persistent://t/n/p-partition-0"].Subscriptions["s"]
-	got := fmt.Sprint(st.Metadata.Partitions, len(st.Partitions), st.MsgInCounter, st.AverageMsgSize, st.TopicCreationTimeStamp, st.LastPublishTimeStamp,
-		st.Publishers[0].MsgRateIn, s.MsgBacklog, s.Consumers[1].AvailablePermits, first.MsgBacklog, first.Consumers[1].AvailablePermits)
+	got := fmt.Sprint(st.Metadata.Partitions, len(st.Partitions), st.MsgInCounter, st.AverageMsgSize, st.TopicCreationTimeStamp,
+		st.LastPublishTimeStamp,
+		st.Publishers[0].MsgRateIn, s.MsgBacklog, s.Consumers[1].AvailablePermits, first.MsgBacklog,
+		first.Consumers[1].AvailablePermits)
 	if want := "40 39 39 100 62 38 39 78 390 2 10"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}

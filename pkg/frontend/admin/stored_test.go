@@ -53,8 +53,9 @@ func (k *keeper) DeleteSubscription(_ context.Context, n naming.TopicName, sub s
 
 func (k *keeper) ReadEntry(_ context.Context, _ naming.TopicName, _, _ int64) (serving.StoredEntry, error) {
 	return serving.StoredEntry{Body: []byte("body"), Metadata: &pulsarpb.MessageMetadata{
-		ProducerName: new("p"), PublishTime: new(uint64(1_700_000_000_123)), NumMessagesInBatch: new(int32(2)), PartitionKey: new("k\x00\r\nl"),
-		Properties: []*pulsarpb.KeyValue{{Key: new("a"), Value: new("b\né😀")}}, Compression: pulsarpb.CompressionType_LZ4.Enum(),
+		ProducerName: new("p"), PublishTime: new(uint64(1_700_000_000_123)), NumMessagesInBatch: new(int32(2)),
+		PartitionKey: new("k\x00\r\nl"),
+		Properties:   []*pulsarpb.KeyValue{{Key: new("a"), Value: new("b\né😀")}}, Compression: pulsarpb.CompressionType_LZ4.Enum(),
 	}}, k.fail
 }
 
@@ -113,7 +114,10 @@ func TestChanges(t *testing.T) {
 		{"PUT", "/admin/v2/namespaces/acme/x$", "", nil, 412, `{"reason":`, ""},
 		{"GET", "/admin/v2/namespaces/acme/x", "", nil, 200, `{"x":1}`, "policies"},
 		{"DELETE", "/admin/v2/namespaces/acme/x", "", nil, 204, "", "delete namespace acme/x"},
-		{"DELETE", "/admin/v2/namespaces/acme/x", "", catalog.ErrNamespaceNotEmpty, 409, `{"reason":"Cannot delete non empty namespace"}`, "delete namespace acme/x"},
+		{
+			"DELETE", "/admin/v2/namespaces/acme/x", "", catalog.ErrNamespaceNotEmpty, 409,
+			`{"reason":"Cannot delete non empty namespace"}`, "delete namespace acme/x",
+		},
 	} {
 		k.asked, k.fail = nil, c.fail
 		got, body := do(h, c.method, c.path, c.body)
@@ -133,7 +137,8 @@ func TestEntry(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"X-Pulsar-Message-ID": "3:4", "X-Pulsar-publish-time": "2023-11-14T22:13:20.123Z", "X-Pulsar-num-batch-message": "2",
-		"X-Pulsar-PROPERTY": `{"a":"b\n\u00e9\ud83d\ude00"}`, "X-Pulsar-partition-key": "k   l", "X-Pulsar-event-time": "", "X-Pulsar-compression": "LZ4",
+		"X-Pulsar-PROPERTY": `{"a":"b\n\u00e9\ud83d\ude00"}`, "X-Pulsar-partition-key": "k   l", "X-Pulsar-event-time": "",
+		"X-Pulsar-compression":   "LZ4",
 		"X-Pulsar-producer-name": "p", "X-Pulsar-sequence-id": "0",
 	} {
 		if got := strings.Join(rec.Header()[name], ","); got != want {

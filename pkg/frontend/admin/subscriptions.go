@@ -30,7 +30,10 @@ func (a *subscriptionsAPI) subscriptionRoutes() []route {
 	return []route{
 		{"GET", pathTopic + "/subscriptions", mayConsume, "list the subscriptions", a.on.topic(a.listSubscriptions)},
 		{"PUT", pathSubscription, mayConsume, "create a subscription", a.on.topic(a.createSubscription)},
-		{"DELETE", pathSubscription, mayConsume, "delete a subscription; `__compaction` needs a tenant admin", a.on.topic(a.deleteSubscription)},
+		{
+			"DELETE", pathSubscription, mayConsume, "delete a subscription; `__compaction` needs a tenant admin",
+			a.on.topic(a.deleteSubscription),
+		},
 		{"GET", pathSubscription + "/properties", mayConsume, "the properties of a subscription", a.withProperties(mergedProperties)},
 		{"PUT", pathSubscription + "/properties", mayConsume, "replace them", a.on.topic(a.setSubscriptionProperties)},
 	}
@@ -70,7 +73,9 @@ func (a *subscriptionsAPI) withProperties(show func(byTopic map[string]map[strin
 			properties, err := here(name)
 			return reply(w, show(map[string]map[string]string{name.String(): properties}), err)
 		}, func(n int) error {
-			all, err := queryPartitions(a.owners, r, name, n, partitionQuery[map[string]string]{subscriptionPath(subscriptionOf(r)) + "/properties", here})
+			all, err := queryPartitions(a.owners, r, name, n, partitionQuery[map[string]string]{
+				subscriptionPath(subscriptionOf(r)) + "/properties", here,
+			})
 			return reply(w, show(all), err)
 		})
 	})
@@ -103,9 +108,10 @@ func (a *subscriptionsAPI) deleteSubscription(name naming.TopicName, w http.Resp
 	}
 	return a.owners.plainOrPartitioned(w, r, name, func() error { return replyNoContent(w, remove(name)) }, func(n int) error {
 		c := peerCall{method: http.MethodDelete, subpath: subscriptionPath(subscription), force: forced(r)}
-		return replyNoContent(w, changeWhereNeeded(name, n, fmt.Errorf("%q: %w", subscription, refusal.ErrNoSubscription), func(p naming.TopicName) error {
-			return a.owners.atOwner(ctx, p, c, func() error { return remove(p) })
-		}))
+		return replyNoContent(w,
+			changeWhereNeeded(name, n, fmt.Errorf("%q: %w", subscription, refusal.ErrNoSubscription), func(p naming.TopicName) error {
+				return a.owners.atOwner(ctx, p, c, func() error { return remove(p) })
+			}))
 	})
 }
 

@@ -31,7 +31,9 @@ type surveyAPI struct {
 
 func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *surveyAPI {
 	a, b := &surveyAPI{on: on, opts: o, guard: g}, o.Broker
-	a.inventory = inventory.New(inventory.Sources{Stats: b.Stats, Lists: b.AllTopics, Tenants: b.AllTenants, Live: b.Brokers.Live, OpenAt: a.openAt})
+	a.inventory = inventory.New(inventory.Sources{
+		Stats: b.Stats, Lists: b.AllTopics, Tenants: b.AllTenants, Live: b.Brokers.Live, OpenAt: a.openAt,
+	})
 	a.overview = overview.New(overview.Sources{
 		Version: b.Brokers.Version, Counters: b.Stats.Counters, Readiness: probes.Readiness, Storage: o.Storage,
 		Live: b.Brokers.Live, Leader: b.Brokers.Leader, PulseAt: a.pulseAt, Topics: a.inventory.Current,
@@ -41,13 +43,28 @@ func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *su
 
 func (a *surveyAPI) surveyRoutes() []route {
 	return []route{
-		{"GET", pathOwn + "/overview", anybody, "sums over the caller's topics; for a superuser also brokers, bookies and groups", a.on.broker(a.serveOverview)},
-		{"GET", pathOwn + "/namespaces", anybody, "the caller's tenants and namespaces, and what it may do there", a.on.broker(a.serveTenants)},
+		{
+			"GET", pathOwn + "/overview", anybody, "sums over the caller's topics; for a superuser also brokers, bookies and groups",
+			a.on.broker(a.serveOverview),
+		},
+		{
+			"GET", pathOwn + "/namespaces", anybody, "the caller's tenants and namespaces, and what it may do there",
+			a.on.broker(a.serveTenants),
+		},
 		{"GET", pathOwn + "/topics", anybody, "a page of the caller's topics, with their figures", a.on.broker(a.serveTopics)},
-		{"GET", pathOwn + "/subscriptions", anybody, "a page of their subscriptions, the worst first, and why each backlog waits", a.fromSnapshot(listSubscriptions)},
-		{"GET", pathOwn + "/replication", anybody, "their traffic with each other cluster, and a page of their replicators, the worst first", a.fromSnapshot(listReplicators)},
+		{
+			"GET", pathOwn + "/subscriptions", anybody, "a page of their subscriptions, the worst first, and why each backlog waits",
+			a.fromSnapshot(listSubscriptions),
+		},
+		{
+			"GET", pathOwn + "/replication", anybody,
+			"their traffic with each other cluster, and a page of their replicators, the worst first", a.fromSnapshot(listReplicators),
+		},
 		{"GET", pathOwn + "/schemas", anybody, "a page of their schemas", a.fromSnapshot(a.listSchemas)},
-		{"GET", pathOwn + "/topics" + pathTopicName, mayLookUp, "one topic with its partitions and subscriptions, as of now", a.on.topic(a.serveTopic)},
+		{
+			"GET", pathOwn + "/topics" + pathTopicName, mayLookUp, "one topic with its partitions and subscriptions, as of now",
+			a.on.topic(a.serveTopic),
+		},
 		{"GET", pathPulse, superuser, "what a broker gives to the overview; for other brokers", a.on.broker(a.servePulse)},
 		{"GET", pathOpenTopics, superuser, "the topics that a broker has open; for other brokers", a.on.broker(a.serveOpenTopics)},
 	}

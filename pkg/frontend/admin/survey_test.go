@@ -52,8 +52,11 @@ func TestTableOfTopics(t *testing.T) {
 			t.Errorf("%s: %s, want %s", query, got, want)
 		}
 	}
-	for _, query := range []string{"sort=size", "order=up", "limit=-1", "limit=100001", "offset=x", "state=bad", "namespace=default"} {
-		if w := c.call("GET", "$G/topics?"+query, ""); w.Code != 400 || !strings.Contains(w.Body.String(), strings.Split(query, "=")[0]) {
+	for _, query := range []string{
+		"sort=size", "order=up", "limit=-1", "limit=100001", "offset=x", "state=bad", "namespace=default",
+	} {
+		w := c.call("GET", "$G/topics?"+query, "")
+		if w.Code != 400 || !strings.Contains(w.Body.String(), strings.Split(query, "=")[0]) {
 			t.Errorf("%s: %d %s", query, w.Code, w.Body)
 		}
 	}
@@ -81,7 +84,10 @@ func TestPagesByNameAreTheSameWithoutASnapshot(t *testing.T) {
 		}
 		brokertest.Connect(t, owner).Subscribe(brokertest.Subscribing{Topic: name, Name: "s", Id: 1})
 	}
-	queries := []string{"", "limit=3&offset=7", "order=desc&limit=2", "search=old", "search=stray", "search=nothing", "namespace=public/default&offset=9"}
+	queries := []string{
+		"", "limit=3&offset=7", "order=desc&limit=2", "search=old", "search=stray", "search=nothing",
+		"namespace=public/default&offset=9",
+	}
 	tenants := c.call("GET", "$G/namespaces", "").Body.String()
 	var outlined []inventory.TopicPage
 	for _, query := range queries {
@@ -92,7 +98,8 @@ func TestPagesByNameAreTheSameWithoutASnapshot(t *testing.T) {
 		for i := range min(len(got.Topics), len(want.Topics)) {
 			got.Topics[i].Rates = want.Topics[i].Rates // they change with time alone
 		}
-		if got.AsOf = want.AsOf; !reflect.DeepEqual(got, want) || query == "" && got.Total != 13 {
+		got.AsOf = want.AsOf
+		if !reflect.DeepEqual(got, want) || query == "" && got.Total != 13 {
 			t.Errorf("%s:\n%+v, want\n%+v", query, got, want)
 		}
 	}
@@ -129,10 +136,13 @@ func TestOneTopic(t *testing.T) {
 	}
 	consumer := c.connect("orders-partition-15")
 	consumer.Subscribe(brokertest.Subscribing{Topic: fullName("orders-partition-15"), Name: "billing", Id: 1})
-	if s := get[inventory.Detail](c, "$G/topics/$P/orders-partition-15").Subscriptions[0]; s.Reason != "noPermits" || s.Consumers != 1 || s.Type != "Exclusive" {
+	s := get[inventory.Detail](c, "$G/topics/$P/orders-partition-15").Subscriptions[0]
+	if s.Reason != "noPermits" || s.Consumers != 1 || s.Type != "Exclusive" {
 		t.Errorf("%+v", s)
 	}
-	for local, want := range map[string]int{"unused": 200, "unused-partition-2": 200, "unused-partition-3": 404, "order": 404, "Old%2F%3Cb%3E": 200} {
+	for local, want := range map[string]int{
+		"unused": 200, "unused-partition-2": 200, "unused-partition-3": 404, "order": 404, "Old%2F%3Cb%3E": 200,
+	} {
 		if w := c.call("GET", "$G/topics/$P/"+local, ""); w.Code != want {
 			t.Errorf("%s: %d %s", local, w.Code, w.Body)
 		}
@@ -142,7 +152,8 @@ func TestOneTopic(t *testing.T) {
 func TestOverviewWithASilentBroker(t *testing.T) {
 	c := shop(t)
 	o := get[overview.Cluster](c, "$G/overview?fresh=true")
-	if len(o.Brokers) != 2 || len(o.Warnings) > 0 || o.Totals.Backlog != 35 || o.Totals.StuckSubscriptions != 2 || o.Totals.Topics != 4 ||
+	if len(o.Brokers) != 2 || len(o.Warnings) > 0 || o.Totals.Backlog != 35 || o.Totals.StuckSubscriptions != 2 ||
+		o.Totals.Topics != 4 ||
 		o.Brokers[0].Topics+o.Brokers[1].Topics != 17 || o.Brokers[0].Leader == o.Brokers[1].Leader || o.PublishLatency.P99Ms == 0 {
 		t.Errorf("%+v", o)
 	}
@@ -152,7 +163,8 @@ func TestOverviewWithASilentBroker(t *testing.T) {
 	}
 	c.ports[1].Close()
 	o = get[overview.Cluster](c, "$G/overview?fresh=true")
-	if silent := c.brokers[1].Self().Name(); len(o.Warnings) != 2 || !strings.Contains(o.Warnings[0], silent) || o.Totals.Topics != 4 {
+	silent := c.brokers[1].Self().Name()
+	if len(o.Warnings) != 2 || !strings.Contains(o.Warnings[0], silent) || o.Totals.Topics != 4 {
 		t.Errorf("%+v", o)
 	}
 	if orders := get[inventory.Detail](c, "$G/topics/$P/orders"); !orders.Topic.Incomplete || len(orders.Warnings) != 1 {
@@ -203,7 +215,8 @@ func TestEachRoleSeesOnlyItsOwn(t *testing.T) {
 	if got := seen("root"); !strings.HasSuffix(got, "{public y [{public/default 0 {y y y}}]} {pulsar y []}] 3 2 1") {
 		t.Errorf("root sees %s", got)
 	}
-	if got := g.call("one", "GET", pathOwn+"/schemas", "").Body.String(); !strings.Contains(got, `"total":1,`) || !strings.Contains(got, `n/p","type":"INT32"`) {
+	if got := g.call("one", "GET", pathOwn+"/schemas", "").Body.String(); !strings.Contains(got, `"total":1,`) ||
+		!strings.Contains(got, `n/p","type":"INT32"`) {
 		t.Errorf("the schemas of one topic's consumer: %s", got)
 	}
 	seen("one")
@@ -229,8 +242,10 @@ func TestPoliciesNameTheirLevels(t *testing.T) {
 	}
 	ofTopic, ofNamespace := read("$G/policies/$P/a%20b"), read("$G/policies/public/default")
 	for want, p := range map[string]policyInForce{
-		"topic 30 60": ofTopic["messageTTL"], "namespace 7 7": ofTopic["maxConsumersPerTopic"], "broker 0 0": ofTopic["maxProducersPerTopic"],
-		"namespace 60 <nil>": ofNamespace["messageTTL"], "topic map[": ofTopic["backlogQuotaByAge"], "broker <nil>": ofTopic["backlogQuota"],
+		"topic 30 60": ofTopic["messageTTL"], "namespace 7 7": ofTopic["maxConsumersPerTopic"],
+		"broker 0 0":         ofTopic["maxProducersPerTopic"],
+		"namespace 60 <nil>": ofNamespace["messageTTL"], "topic map[": ofTopic["backlogQuotaByAge"],
+		"broker <nil>": ofTopic["backlogQuota"],
 	} {
 		if got := fmt.Sprint(p.Level, " ", p.Value, " ", p.Inherited); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %s, want %s", p.Name, got, want)

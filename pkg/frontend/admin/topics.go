@@ -33,15 +33,24 @@ type topicsAPI struct {
 
 func (a *topicsAPI) topicRoutes() []route {
 	return []route{
-		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}", mayLookUp, "the broker that serves a topic", a.on.topic(a.owners.serveLookup)},
+		{
+			"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}", mayLookUp, "the broker that serves a topic",
+			a.on.topic(a.owners.serveLookup),
+		},
 		{"PUT", pathTopic, mayReplicate, "create a topic without partitions", a.on.owner(a.createTopic)},
 		{"DELETE", pathTopic, tenantAdmin, "delete a topic without partitions", a.on.owner(a.deleteTopic)},
 		{"GET", pathTopic + "/partitions", mayLookUp, "the number of partitions", a.on.topic(a.servePartitions)},
 		{"PUT", pathTopic + "/partitions", mayReplicate, "create a partitioned topic", a.on.topic(a.createPartitions)},
 		{"POST", pathTopic + "/partitions", mayReplicate, "add partitions", a.on.topic(a.updatePartitions)},
 		{"DELETE", pathTopic + "/partitions", tenantAdmin, "delete a partitioned topic", a.on.topic(a.deletePartitions)},
-		{"POST", pathTopic + "/createMissedPartitions", tenantAdmin, "create the partitions that nobody has used yet", a.on.topic(a.createMissedPartitions)},
-		{"GET", pathTopic + "/connected", mayLookUp, "whether clients use a topic, and its readers (not in Pulsar)", a.on.topic(a.serveConnected)},
+		{
+			"POST", pathTopic + "/createMissedPartitions", tenantAdmin, "create the partitions that nobody has used yet",
+			a.on.topic(a.createMissedPartitions),
+		},
+		{
+			"GET", pathTopic + "/connected", mayLookUp, "whether clients use a topic, and its readers (not in Pulsar)",
+			a.on.topic(a.serveConnected),
+		},
 		{"PUT", pathTopic + "/unload", tenantAdmin, "close a topic; its clients open it again", a.on.topic(a.unload)},
 		{"POST", pathTopic + "/terminate", tenantAdmin, "take no more messages", a.on.persistent(a.terminate)},
 		{"POST", pathTopic + "/terminate/partitions", tenantAdmin, "terminate all partitions", a.on.persistent(a.terminatePartitions)},
@@ -137,7 +146,9 @@ func (a *topicsAPI) createMissedPartitions(name naming.TopicName, w http.Respons
 		return cmp.Or(err, fmt.Errorf("partitioned %w: %s", catalog.ErrNoSuchTopic, name))
 	}
 	return replyNoContent(w, catalog.EachPartition(name, n, func(p naming.TopicName) error {
-		err := a.owners.atOwner(r.Context(), p, peerCall{method: http.MethodPut}, func() error { return a.topics.CreateTopic(r.Context(), p) })
+		err := a.owners.atOwner(r.Context(), p, peerCall{method: http.MethodPut}, func() error {
+			return a.topics.CreateTopic(r.Context(), p)
+		})
 		if statusOf(err) == http.StatusConflict {
 			return nil
 		}
@@ -230,16 +241,22 @@ func (a *topicsAPI) deletePartitions(name naming.TopicName, w http.ResponseWrite
 }
 
 func (a *topicsAPI) deleteAtOwner(ctx context.Context, name naming.TopicName, force bool) error {
-	return a.owners.atOwner(ctx, name, peerCall{method: http.MethodDelete, force: force}, func() error { return a.topics.DeleteTopic(ctx, name, force) })
+	return a.owners.atOwner(ctx, name, peerCall{method: http.MethodDelete, force: force}, func() error {
+		return a.topics.DeleteTopic(ctx, name, force)
+	})
 }
 
 func forced(r *http.Request) bool { return r.URL.Query().Get("force") == "true" }
 
 func (a *topicsAPI) unload(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
-	return a.owners.plainOrPartitioned(w, r, name, func() error { return replyNoContent(w, a.topics.Unload(ctx, name)) }, func(n int) error {
+	return a.owners.plainOrPartitioned(w, r, name, func() error {
+		return replyNoContent(w, a.topics.Unload(ctx, name))
+	}, func(n int) error {
 		return replyNoContent(w, catalog.EachPartition(name, n, func(p naming.TopicName) error {
-			return a.owners.atOwner(ctx, p, peerCall{method: http.MethodPut, subpath: "/unload"}, func() error { return a.topics.Unload(ctx, p) })
+			return a.owners.atOwner(ctx, p, peerCall{method: http.MethodPut, subpath: "/unload"}, func() error {
+				return a.topics.Unload(ctx, p)
+			})
 		}))
 	})
 }

@@ -39,14 +39,35 @@ type transactionsAPI struct {
 
 func (a *transactionsAPI) transactionRoutes() []route {
 	return append([]route{
-		{"GET", pathAdmin + "/persistent/pulsar/system/transaction_coordinator_assign/partitions", anybody, "the number of coordinators", a.on.broker(a.serveCount)},
+		{
+			"GET", pathAdmin + "/persistent/pulsar/system/transaction_coordinator_assign/partitions", anybody,
+			"the number of coordinators", a.on.broker(a.serveCount),
+		},
 		{"GET", pathTransactions + "/coordinators", superuser, "the broker of each", a.enabled(a.serveCoordinators)},
-		{"GET", pathTransactions + "/coordinatorStats", superuser, "the figures of one (`coordinatorId`) or of all", a.enabled(a.serveCoordinatorStats)},
-		{"GET", pathTransactions + "/transactionMetadata" + pathTxnID, anybody, "a transaction of either protocol. Roles other than its own see its status, and the topics that they may look up", a.atCoordinator(a.serveMetadata)},
-		{"GET", pathTransactions + "/slowTransactions/{milliseconds}", superuser, "those that are older, of one coordinator (`coordinatorId`) or of all", a.enabled(a.serveSlow)},
-		{"POST", pathTransactions + "/abortTransaction" + pathTxnID, superuser, "abort a transaction; a Kafka producer is fenced", a.atCoordinator(a.abort)},
-		{"GET", pathOwn + "/transactions", superuser, "the 1,000 oldest that are open or ending (not in Pulsar)", a.enabled(a.serveList)},
-		{"POST", transactions.CallsPath, superuser, "how brokers verify and end transactions (not in Pulsar)", a.enabled(a.service.ServeCalls)},
+		{
+			"GET", pathTransactions + "/coordinatorStats", superuser, "the figures of one (`coordinatorId`) or of all",
+			a.enabled(a.serveCoordinatorStats),
+		},
+		{
+			"GET", pathTransactions + "/transactionMetadata" + pathTxnID, anybody, "a transaction of either protocol. Roles other than " +
+				"its own see its status, and the topics that they may look up", a.atCoordinator(a.serveMetadata),
+		},
+		{
+			"GET", pathTransactions + "/slowTransactions/{milliseconds}", superuser,
+			"those that are older, of one coordinator (`coordinatorId`) or of all", a.enabled(a.serveSlow),
+		},
+		{
+			"POST", pathTransactions + "/abortTransaction" + pathTxnID, superuser, "abort a transaction; a Kafka producer is fenced",
+			a.atCoordinator(a.abort),
+		},
+		{
+			"GET", pathOwn + "/transactions", superuser, "the 1,000 oldest that are open or ending (not in Pulsar)",
+			a.enabled(a.serveList),
+		},
+		{
+			"POST", transactions.CallsPath, superuser, "how brokers verify and end transactions (not in Pulsar)",
+			a.enabled(a.service.ServeCalls),
+		},
 	}, a.participantRoutes()...)
 }
 
@@ -193,7 +214,8 @@ func (a *transactionsAPI) serveCoordinatorStats(w http.ResponseWriter, r *http.R
 	})
 }
 
-// transactionMetadata is Pulsar's TransactionMetadata, whose timeoutAt is the length of the timeout. The fields after owner are ours.
+// transactionMetadata is Pulsar's TransactionMetadata, whose timeoutAt is the length of the timeout. The fields after owner are
+// ours.
 type transactionMetadata struct {
 	ID       string                                  `json:"txnId"`
 	Status   string                                  `json:"status"`
@@ -264,17 +286,18 @@ func (a *transactionsAPI) visible(r *http.Request, members []txnstate.Member) (s
 
 func (a *transactionsAPI) slow(age time.Duration) perCoordinator[map[string]transactionMetadata] {
 	path := fmt.Sprintf("%s/slowTransactions/%d", pathTransactions, age.Milliseconds())
-	return perCoordinator[map[string]transactionMetadata]{path, func(ctx context.Context, n uint64) (map[string]transactionMetadata, error) {
-		all, err := a.service.Unfinished(ctx, n)
-		slow := map[string]transactionMetadata{}
-		for i := range all {
-			if time.Since(all[i].Opened) >= age || age == 0 {
-				m := metadataOf(n, &all[i])
-				slow[m.ID] = m
+	return perCoordinator[map[string]transactionMetadata]{path,
+		func(ctx context.Context, n uint64) (map[string]transactionMetadata, error) {
+			all, err := a.service.Unfinished(ctx, n)
+			slow := map[string]transactionMetadata{}
+			for i := range all {
+				if time.Since(all[i].Opened) >= age || age == 0 {
+					m := metadataOf(n, &all[i])
+					slow[m.ID] = m
+				}
 			}
-		}
-		return slow, err
-	}}
+			return slow, err
+		}}
 }
 
 func (a *transactionsAPI) serveSlow(w http.ResponseWriter, r *http.Request) error {

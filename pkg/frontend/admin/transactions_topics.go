@@ -27,11 +27,26 @@ type TopicTransactions interface {
 func (a *transactionsAPI) participantRoutes() []route {
 	const name, subscription = "/{tenant}/{namespace}/{topic}", "/{subscription}"
 	return []route{
-		{"GET", pathTransactions + "/transactionBufferStats" + name, mayLookUp, "how far a topic may be read, and its open transactions", a.ofTopic(bufferStats)},
-		{"GET", pathTransactions + "/transactionInBufferStats" + name + pathTxnID, mayLookUp, "where a transaction begins in a topic", a.ofTopic(a.inBuffer)},
-		{"GET", pathTransactions + "/pendingAckStats" + name + subscription, mayConsume, "the open transactions of a subscription", a.ofTopic(pendingAckStats)},
-		{"GET", pathTransactions + "/transactionInPendingAckStats" + name + subscription + pathTxnID, mayConsume, "a transaction's cumulative acknowledgement", a.ofTopic(inPendingAck)},
-		{"GET", pathTransactions + "/positionStatsInPendingAck" + name + subscription + "/{ledger}/{entry}", mayConsume, "whether an acknowledgement of an entry is pending", a.ofTopic(positionInPendingAck)},
+		{
+			"GET", pathTransactions + "/transactionBufferStats" + name, mayLookUp,
+			"how far a topic may be read, and its open transactions", a.ofTopic(bufferStats),
+		},
+		{
+			"GET", pathTransactions + "/transactionInBufferStats" + name + pathTxnID, mayLookUp, "where a transaction begins in a topic",
+			a.ofTopic(a.inBuffer),
+		},
+		{
+			"GET", pathTransactions + "/pendingAckStats" + name + subscription, mayConsume, "the open transactions of a subscription",
+			a.ofTopic(pendingAckStats),
+		},
+		{
+			"GET", pathTransactions + "/transactionInPendingAckStats" + name + subscription + pathTxnID, mayConsume,
+			"a transaction's cumulative acknowledgement", a.ofTopic(inPendingAck),
+		},
+		{
+			"GET", pathTransactions + "/positionStatsInPendingAck" + name + subscription + "/{ledger}/{entry}", mayConsume,
+			"whether an acknowledgement of an entry is pending", a.ofTopic(positionInPendingAck),
+		},
 	}
 }
 
@@ -53,7 +68,8 @@ func positionText(p ledger.Position) string { return fmt.Sprintf("%d:%d", p.Ledg
 
 func bufferStats(st *topic.TransactionStats, _ *http.Request) (any, error) {
 	return map[string]any{
-		"state": "Ready", "maxReadPosition": positionText(st.MaxReadPosition), "ongoingTxnSize": len(st.Open), "totalAbortedTransactions": st.Aborted,
+		"state": "Ready", "maxReadPosition": positionText(st.MaxReadPosition), "ongoingTxnSize": len(st.Open),
+		"totalAbortedTransactions": st.Aborted,
 	}, nil
 }
 

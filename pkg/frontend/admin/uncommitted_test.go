@@ -27,7 +27,8 @@ func TestBrowseAndPeekShowOnlyWhatIsCommitted(t *testing.T) {
 	expect := func(want ...string) {
 		t.Helper()
 		forward, backward := c.browseAll("t", "from=earliest", "limit=1"), c.browseAll("t", "from=latest", "direction=backward&limit=1")
-		if slices.Reverse(backward); !slices.Equal(forward, want) || !slices.Equal(backward, want) {
+		slices.Reverse(backward)
+		if !slices.Equal(forward, want) || !slices.Equal(backward, want) {
 			t.Errorf("forward %q, backward %q; want %q", forward, backward, want)
 		}
 	}
@@ -38,10 +39,14 @@ func TestBrowseAndPeekShowOnlyWhatIsCommitted(t *testing.T) {
 	p.PublishIn(txn.ID{Least: 3}, "k", "open")
 	p.PublishIn(txn.ID{}, "k", "plain")
 	expect("committed")
-	for i, want := range []string{"committed [] [] [false]", " [true] [] [false]", " [] [21] [false]", " [] [20] [false]", " [] [] [true]", " [] [] [true]"} {
+	for i, want := range []string{
+		"committed [] [] [false]", " [true] [] [false]", " [] [21] [false]", " [] [20] [false]", " [] [] [true]", " [] [] [true]",
+	} {
 		w := c.call("GET", fmt.Sprint("$T/t/subscription/s/position/", i+1), "")
 		header := func(name string) []string { return append(w.Header()[name], w.Header().Values(name)...) }
-		if got := fmt.Sprint(w.Body, " ", header("X-Pulsar-txn-aborted"), header("X-Pulsar-marker-type"), header("X-Pulsar-txn-uncommitted")); got != want {
+		got := fmt.Sprint(w.Body, " ", header("X-Pulsar-txn-aborted"), header("X-Pulsar-marker-type"),
+			header("X-Pulsar-txn-uncommitted"))
+		if got != want {
 			t.Errorf("entry %d: %q, want %q", i+1, got, want)
 		}
 	}

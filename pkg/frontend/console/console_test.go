@@ -53,12 +53,15 @@ func TestThePageReachesEveryFileAndNoMissingOne(t *testing.T) {
 }
 
 func TestFilesComeWithTheirTypeAndThePolicy(t *testing.T) {
-	for path, kind := range map[string]string{"/": "text/html", "/console/main.js": "text/javascript", "/console/css/main.css": "text/css"} {
+	for path, kind := range map[string]string{
+		"/": "text/html", "/console/main.js": "text/javascript", "/console/css/main.css": "text/css",
+	} {
 		w := ask(t, http.MethodGet, path, "")
 		if w.Code != http.StatusOK || !strings.HasPrefix(w.Header().Get("Content-Type"), kind) {
 			t.Errorf("%s: %d %v", path, w.Code, w.Header())
 		}
-		if policy := w.Header().Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
+		policy := w.Header().Get("Content-Security-Policy")
+		if !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
 			t.Errorf("%s has the policy %q", path, policy)
 		}
 		if again := ask(t, http.MethodGet, path, w.Header().Get("ETag")); again.Code != http.StatusNotModified {
@@ -68,7 +71,9 @@ func TestFilesComeWithTheirTypeAndThePolicy(t *testing.T) {
 }
 
 func TestOtherRequestsAreRefused(t *testing.T) {
-	for _, path := range []string{"/console/", "/console/ui", "/console/../console.go", "/console/index.html", "/console/api/types.d.ts"} {
+	for _, path := range []string{
+		"/console/", "/console/ui", "/console/../console.go", "/console/index.html", "/console/api/types.d.ts",
+	} {
 		if w := ask(t, http.MethodGet, path, ""); w.Code != http.StatusNotFound {
 			t.Errorf("%s: %d", path, w.Code)
 		}

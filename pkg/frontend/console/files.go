@@ -30,8 +30,8 @@ type file struct {
 	cacheControl string
 }
 
-// readFiles returns the files by the paths of their URLs. The page takes them from a folder that is named after their content. So a
-// browser keeps them without asking again, and never mixes the files of two builds.
+// readFiles returns the files by the paths of their URLs. The page takes them from a folder that is named after their content. So
+// a browser keeps them without asking again, and never mixes the files of two builds.
 func readFiles() (map[string]file, error) {
 	contents, err := readStatic()
 	if err != nil {

@@ -85,7 +85,9 @@ func adminResult(err error) (int16, *string) {
 }
 
 // administer calls do for each item of a request, many at a time, and returns their errors. It refuses items with the same key.
-func administer[T any, K comparable](ctx context.Context, items []T, key func(T) K, do func(ctx context.Context, i int) error) []error {
+func administer[T any, K comparable](
+	ctx context.Context, items []T, key func(T) K, do func(ctx context.Context, i int) error,
+) []error {
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
 	errs, count := make([]error, len(items)), map[K]int{}
@@ -93,7 +95,8 @@ func administer[T any, K comparable](ctx context.Context, items []T, key func(T)
 		count[key(item)]++
 	}
 	jobs.All(len(items), func(i int) {
-		if errs[i] = errNamedTwice; count[key(items[i])] == 1 {
+		errs[i] = errNamedTwice
+		if count[key(items[i])] == 1 {
 			errs[i] = do(ctx, i)
 		}
 	})
@@ -103,7 +106,8 @@ func administer[T any, K comparable](ctx context.Context, items []T, key func(T)
 // audit logs a change that has succeeded, and returns err.
 func (c *conn) audit(request string, name naming.TopicName, err error) error {
 	if err == nil {
-		c.front.log.Info("Kafka client changed a topic", "request", request, "topic", name.String(), "role", c.login.identity.Role, "remote", c.Remote)
+		c.front.log.Info("Kafka client changed a topic", "request", request, "topic", name.String(), "role",
+			c.login.identity.Role, "remote", c.Remote)
 	}
 	return err
 }
@@ -119,14 +123,16 @@ func (c *conn) asSuperuser(ctx context.Context) error {
 // configsOf returns what decides the configs of a topic.
 func (f *Frontend) configsOf(ctx context.Context, name naming.TopicName) (t topicconfig.Topic, err error) {
 	policies := f.core.Catalog.Policies
-	if t.Own, _, err = policies.PoliciesOfTopic(ctx, name); err == nil {
+	t.Own, _, err = policies.PoliciesOfTopic(ctx, name)
+	if err == nil {
 		_, t.Inherited, err = policies.PoliciesOfNamespace(ctx, name.NamespaceName())
 	}
 	t.MaxMessageSize = f.core.Options.MaxMessageSize
 	return t, err
 }
 
-// inheritedIn returns the policies of a namespace's topics that set none. The namespace may be one that its first topic will create.
+// inheritedIn returns the policies of a namespace's topics that set none. The namespace may be one that its first topic will
+// create.
 func (f *Frontend) inheritedIn(ctx context.Context, ns naming.NamespaceName) (policy.Policies, error) {
 	_, inherited, err := f.core.Catalog.Policies.PoliciesOfNamespace(ctx, ns)
 	if errors.Is(err, catalog.ErrNoNamespace) {

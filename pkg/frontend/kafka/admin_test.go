@@ -28,11 +28,15 @@ func createBy(c *kafkatest.Client, req *kmsg.CreateTopicsRequest) int16 {
 }
 
 func deleteTopic(c *kafkatest.Client, topic string) int16 {
-	return kafkatest.Call[*kmsg.DeleteTopicsResponse](c, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{topic}}).Topics[0].ErrorCode
+	return kafkatest.Call[*kmsg.DeleteTopicsResponse](c, &kmsg.DeleteTopicsRequest{
+		Version: 5, TopicNames: []string{topic},
+	}).Topics[0].ErrorCode
 }
 
 func growTopic(c *kafkatest.Client, topic string, count int32, validateOnly bool) int16 {
-	req := &kmsg.CreatePartitionsRequest{Version: 3, ValidateOnly: validateOnly, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: count}}}
+	req := &kmsg.CreatePartitionsRequest{
+		Version: 3, ValidateOnly: validateOnly, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: count}},
+	}
 	return kafkatest.Call[*kmsg.CreatePartitionsResponse](c, req).Topics[0].ErrorCode
 }
 
@@ -43,8 +47,12 @@ func deleteRecords(c *kafkatest.Client, topic string, before int64) kmsg.DeleteR
 	return kafkatest.Call[*kmsg.DeleteRecordsResponse](c, req).Topics[0].Partitions[0]
 }
 
-func describeConfigs(c *kafkatest.Client, kind kmsg.ConfigResourceType, name string, only ...string) kmsg.DescribeConfigsResponseResource {
-	req := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name, ConfigNames: only}}}
+func describeConfigs(
+	c *kafkatest.Client, kind kmsg.ConfigResourceType, name string, only ...string,
+) kmsg.DescribeConfigsResponseResource {
+	req := &kmsg.DescribeConfigsRequest{
+		Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name, ConfigNames: only}},
+	}
 	return kafkatest.Call[*kmsg.DescribeConfigsResponse](c, req).Resources[0]
 }
 
@@ -74,7 +82,9 @@ func changeConfigs(c *kafkatest.Client, topic string, validateOnly bool, changes
 		op := kmsg.IncrementalAlterConfigOp(slices.Index([]string{"set", "delete", "append", "subtract"}, verb))
 		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op, Value: &value})
 	}
-	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
+	req := &kmsg.IncrementalAlterConfigsRequest{
+		Version: 1, ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r},
+	}
 	return kafkatest.Call[*kmsg.IncrementalAlterConfigsResponse](c, req).Resources[0].ErrorCode
 }
 
@@ -101,18 +111,27 @@ func TestCreateTopics(t *testing.T) {
 		topic := &req.Topics[0]
 		topic.ReplicationFactor = factor
 		for _, p := range partitions {
-			topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{1}})
+			topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{
+				Partition: p, Replicas: []int32{1},
+			})
 		}
 		return req
 	}
 	for code, requests := range map[int16][]*kmsg.CreateTopicsRequest{
-		0:  {changed(func(r *kmsg.CreateTopicsRequest, _ *kmsg.CreateTopicsRequestTopic) { r.ValidateOnly = true })},
-		17: {creation("", 1), creation("..", 1), creation("a b", 1), creation("ä", 1), creation(strings.Repeat("x", 250), 1), creation("t-partition-1", 1)},
+		0: {changed(func(r *kmsg.CreateTopicsRequest, _ *kmsg.CreateTopicsRequestTopic) { r.ValidateOnly = true })},
+		17: {
+			creation("", 1), creation("..", 1), creation("a b", 1), creation("ä", 1), creation(strings.Repeat("x", 250), 1),
+			creation("t-partition-1", 1),
+		},
 		37: {creation("t", 0), creation("t", -2), creation("t", policy.MaxPartitions+1)},
 		38: {assigned(0), assigned(-2)},
 		39: {assigned(-1, 0, 2), assigned(-1, 0, 0)},
 		40: {creation("t", 1, "retention=1"), creation("t", 1, "retention.ms=soon")},
-		42: {assigned(1, 0), changed(func(r *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) { r.Topics = append(r.Topics, *t) })},
+		42: {
+			assigned(1, 0), changed(func(r *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
+				r.Topics = append(r.Topics, *t)
+			}),
+		},
 	} {
 		for _, req := range requests {
 			expect(t, fmt.Sprintf("%+v", req.Topics), createBy(c, req), code)
@@ -121,9 +140,12 @@ func TestCreateTopics(t *testing.T) {
 	expect(t, "a topic after all that", metadataOf(c, "t", false).ErrorCode, 3)
 	expect(t, "a bad name in Metadata", metadataOf(c, "a b", true).ErrorCode, 17)
 
-	for topic, req := range map[string]*kmsg.CreateTopicsRequest{"t": assigned(-1, 1, 0), "a/b/t": creation("a/b/t", 2), strings.Repeat("x", 249): creation(strings.Repeat("x", 249), 2)} {
+	for topic, req := range map[string]*kmsg.CreateTopicsRequest{
+		"t": assigned(-1, 1, 0), "a/b/t": creation("a/b/t", 2), strings.Repeat("x", 249): creation(strings.Repeat("x", 249), 2),
+	} {
 		made := kafkatest.Call[*kmsg.CreateTopicsResponse](c, req).Topics[0]
-		if m := metadataOf(c, topic, false); made.ErrorCode != 0 || made.NumPartitions != 2 || len(m.Partitions) != 2 || m.TopicID != made.TopicID {
+		m := metadataOf(c, topic, false)
+		if made.ErrorCode != 0 || made.NumPartitions != 2 || len(m.Partitions) != 2 || m.TopicID != made.TopicID {
 			t.Errorf("%s: error %d; in Metadata %+v", topic, made.ErrorCode, m)
 		}
 		expect(t, "produce", produce(c, topic, batchOf("a")).ErrorCode, 0)
@@ -181,7 +203,8 @@ func TestAlterConfigs(t *testing.T) {
 	expect(t, "replace", replaceConfigs(c, kmsg.ConfigResourceTypeTopic, "t", "retention.bytes", "1"), 0)
 	expect(t, "replaced", ownConfigs(c, "t"), " retention.bytes=1")
 	p, _, err := r.Catalog.Policies.PoliciesOfTopic(t.Context(), brokertest.Parse(t, "t"))
-	if err != nil || *p.Retention != (policy.Retention{Minutes: 7 * 24 * 60, MB: 1}) || *p.CompactionThreshold != 0 || p.InactiveTopics.Delete {
+	if err != nil || *p.Retention != (policy.Retention{Minutes: 7 * 24 * 60, MB: 1}) || *p.CompactionThreshold != 0 ||
+		p.InactiveTopics.Delete {
 		t.Errorf("policies: %+v, %v", p, err)
 	}
 	shown := describeConfigs(c, kmsg.ConfigResourceTypeBroker, "1", "message.max.bytes").Configs
@@ -218,7 +241,9 @@ func TestRetentionSparesTheLastValuesOfACompactedTopic(t *testing.T) {
 	for _, cleanup := range []string{"delete", "compact"} {
 		expect(t, "create", createBy(c, creation(cleanup, 1, "cleanup.policy="+cleanup, "retention.bytes=1", "segment.bytes=100")), 0)
 		for _, key := range []string{"once", "often", "often", "often", "often", "often"} {
-			produce(c, cleanup, kafkatest.Batch([]kafkatest.Record{{Key: []byte(key), Value: []byte(key), Headers: []kmsg.Header{{Value: make([]byte, 600<<10)}}}}, nil))
+			produce(c, cleanup, kafkatest.Batch([]kafkatest.Record{
+				{Key: []byte(key), Value: []byte(key), Headers: []kmsg.Header{{Value: make([]byte, 600<<10)}}},
+			}, nil))
 		}
 		name := brokertest.Parse(t, cleanup+"-partition-0")
 		brokertest.Eventually(t, "the log is trimmed", func() bool {
@@ -229,7 +254,9 @@ func TestRetentionSparesTheLastValuesOfACompactedTopic(t *testing.T) {
 	}
 	expect(t, "the first record of the other topic", fetch(c, "delete", 0).ErrorCode, 1)
 	expect(t, "the first key", listed(t, fetch(c, "compact", 0).RecordBatches), " 0=once")
-	brokertest.Eventually(t, "old values are gone", func() bool { return listed(t, fetch(c, "compact", 1).RecordBatches) == " 5=often" })
+	brokertest.Eventually(t, "old values are gone", func() bool {
+		return listed(t, fetch(c, "compact", 1).RecordBatches) == " 5=often"
+	})
 }
 
 func TestDeleteRecordsAndLogDirs(t *testing.T) {
@@ -274,18 +301,26 @@ func TestPermissionsOfAdministration(t *testing.T) {
 		}
 		got := fmt.Sprint(createBy(c, creation("nobody", 1)), createBy(c, creation(role+"2", 1)))
 		expect(t, "CreateTopics as "+role, got, map[bool]string{true: "36 0", false: "29 29"}[isAdmin])
-		expect(t, "the topic after "+role, ownConfigs(root, role)+listed(t, fetch(root, role, 0).RecordBatches), map[bool]string{false: " 0=a"}[isAdmin])
+		expect(t, "the topic after "+role, ownConfigs(root, role)+listed(t, fetch(root, role, 0).RecordBatches),
+			map[bool]string{false: " 0=a"}[isAdmin])
 
 		expect(t, "DescribeLogDirs as "+role, len(logDirTopics(c)) > 0, mayUse)
-		expect(t, "DescribeLogDirs by name as "+role, len(logDirTopics(c, kmsg.DescribeLogDirsRequestTopic{Topic: "nobody", Partitions: []int32{0}})) > 0, mayUse)
-		expect(t, "alter a broker as "+role, replaceConfigs(c, kmsg.ConfigResourceTypeBroker, "1", "a", "b"), map[bool]int16{true: 42, false: 31}[role == "root"])
+		expect(t, "DescribeLogDirs by name as "+role,
+			len(logDirTopics(c, kmsg.DescribeLogDirsRequestTopic{Topic: "nobody", Partitions: []int32{0}})) > 0, mayUse)
+		expect(t, "alter a broker as "+role, replaceConfigs(c, kmsg.ConfigResourceTypeBroker, "1", "a", "b"),
+			map[bool]int16{true: 42, false: 31}[role == "root"])
 		expect(t, "describe a broker as "+role, describeConfigs(c, kmsg.ConfigResourceTypeBroker, "1").ErrorCode, 0)
-		expect(t, "DescribeCluster as "+role, len(kafkatest.Call[*kmsg.DescribeClusterResponse](c, &kmsg.DescribeClusterRequest{}).Brokers), 1)
+		expect(t, "DescribeCluster as "+role,
+			len(kafkatest.Call[*kmsg.DescribeClusterResponse](c, &kmsg.DescribeClusterRequest{}).Brokers), 1)
 		expect(t, "requests without an effect as "+role, fmt.Sprint(
 			kafkatest.Call[*kmsg.ListPartitionReassignmentsResponse](c, &kmsg.ListPartitionReassignmentsRequest{}).ErrorCode,
 			kafkatest.Call[*kmsg.DescribeACLsResponse](c, &kmsg.DescribeACLsRequest{}).ErrorCode,
-			kafkatest.Call[*kmsg.CreateACLsResponse](c, &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{}}}).Results[0].ErrorCode,
-			kafkatest.Call[*kmsg.DeleteACLsResponse](c, &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{}}}).Results[0].ErrorCode,
+			kafkatest.Call[*kmsg.CreateACLsResponse](c, &kmsg.CreateACLsRequest{
+				Creations: []kmsg.CreateACLsRequestCreation{{}},
+			}).Results[0].ErrorCode,
+			kafkatest.Call[*kmsg.DeleteACLsResponse](c, &kmsg.DeleteACLsRequest{
+				Filters: []kmsg.DeleteACLsRequestFilter{{}},
+			}).Results[0].ErrorCode,
 		), "0 54 54 54")
 	}
 }

@@ -47,10 +47,13 @@ func handleAlterConfigs(ctx context.Context, c *conn, req *kmsg.AlterConfigsRequ
 }
 
 // alterConfigs stores all changes that edit makes to a topic's configs, or none. edit may be called more than once.
-func (c *conn) alterConfigs(ctx context.Context, r configResource, validateOnly bool, edit func(topicconfig.Configs) error) error {
+func (c *conn) alterConfigs(
+	ctx context.Context, r configResource, validateOnly bool, edit func(topicconfig.Configs) error,
+) error {
 	if r.kind != kmsg.ConfigResourceTypeTopic {
 		return cmp.Or(c.asSuperuser(ctx),
-			fmt.Errorf("%w: only the configs of topics can be changed; a broker's settings are at /admin/v2/brokers/configuration", errBadRequest))
+			fmt.Errorf("%w: only the configs of topics can be changed; a broker's settings are at /admin/v2/brokers/configuration",
+				errBadRequest))
 	}
 	info, err := c.describe(ctx, r.name, authz.TenantAdmin)
 	if err != nil {

@@ -16,7 +16,9 @@ func handleAPIVersions(_ context.Context, c *conn, req *kmsg.ApiVersionsRequest)
 	resp := kmsg.NewPtrApiVersionsResponse()
 	for key, k := range c.front.keys {
 		if k.served {
-			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(key), MinVersion: k.least, MaxVersion: k.most})
+			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{
+				ApiKey: int16(key), MinVersion: k.least, MaxVersion: k.most,
+			})
 		}
 	}
 	if c.front.core.Transactions != nil { // clients then use KIP-890's protocol

@@ -39,12 +39,15 @@ func handleJoinGroup(ctx context.Context, c *conn, req *kmsg.JoinGroupRequest) k
 		join.Topics = append(join.Topics, topic.String())
 	}
 	r, err := c.front.groups.Join(ctx, c.groupCaller(), join)
-	if resp.ErrorCode = c.groupCode(r.Code, err); err == nil {
+	resp.ErrorCode = c.groupCode(r.Code, err)
+	if err == nil {
 		resp.Generation, resp.LeaderID, resp.MemberID, resp.SkipAssignment = r.Generation, r.Leader, r.MemberID, r.SkipAssignment
 		resp.ProtocolType, resp.Protocol = orNull(r.ProtocolType), orNull(r.Protocol)
 	}
 	for _, m := range r.Members {
-		resp.Members = append(resp.Members, kmsg.JoinGroupResponseMember{MemberID: m.ID, InstanceID: orNull(m.InstanceID), ProtocolMetadata: m.Metadata})
+		resp.Members = append(resp.Members, kmsg.JoinGroupResponseMember{
+			MemberID: m.ID, InstanceID: orNull(m.InstanceID), ProtocolMetadata: m.Metadata,
+		})
 	}
 	return resp
 }
@@ -111,7 +114,9 @@ func handleLeaveGroup(ctx context.Context, c *conn, req *kmsg.LeaveGroupRequest)
 		resp.ErrorCode = int16(codes[0])
 	default:
 		for i, m := range req.Members {
-			resp.Members = append(resp.Members, kmsg.LeaveGroupResponseMember{MemberID: m.MemberID, InstanceID: m.InstanceID, ErrorCode: int16(codes[i])})
+			resp.Members = append(resp.Members, kmsg.LeaveGroupResponseMember{
+				MemberID: m.MemberID, InstanceID: m.InstanceID, ErrorCode: int16(codes[i]),
+			})
 		}
 	}
 	return resp

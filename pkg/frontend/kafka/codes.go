@@ -50,7 +50,8 @@ var (
 	errTooLarge       = errors.New("the batch is larger than maxMessageSize")
 	errUnknownTopicID = errors.New("no topic has this id")
 	errBadAcks        = errors.New("acks must be -1, 0 or 1")
-	errNoTransactions = errors.New("transactions are not enabled: set transactionCoordinatorEnabled=true on the brokers, or remove transactional.id")
+	errNoTransactions = errors.New(
+		"transactions are not enabled: set transactionCoordinatorEnabled=true on the brokers, or remove transactional.id")
 )
 
 // codeTable maps errors to codes; the first match counts.

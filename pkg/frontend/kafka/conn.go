@@ -151,7 +151,8 @@ func (c *conn) request(root *eventloop.Root, frame []byte) (handled bool, _ erro
 	return c.start(r.b, func(body []byte, a *answer) error { return c.decodeAndHandle(h, body, a) }), nil
 }
 
-// start runs a handler on a copy of its request, unless earlier requests are unanswered. The handler's error closes the connection.
+// start runs a handler on a copy of its request, unless earlier requests are unanswered. The handler's error closes the
+// connection.
 func (c *conn) start(request []byte, handle func([]byte, *answer) error) bool {
 	if len(c.answers.owed) > 0 {
 		c.pause()
@@ -191,11 +192,13 @@ type noAnswer struct{ kmsg.Response }
 func (c *conn) decodeAndHandle(h header, body []byte, a *answer) error {
 	key, req := &c.front.keys[h.key], kmsg.RequestForKey(h.key)
 	var resp kmsg.Response
-	if req.SetVersion(h.version); h.version < key.least || h.version > key.most {
+	req.SetVersion(h.version)
+	if h.version < key.least || h.version > key.most {
 		resp = unknownAPIVersion(key)
 	} else {
 		r := reader{b: body, flexible: req.IsFlexible()}
-		if r.skipTags(); r.bad || req.ReadFrom(r.b) != nil {
+		r.skipTags()
+		if r.bad || req.ReadFrom(r.b) != nil {
 			return fmt.Errorf("%w: %s, version %d", errMalformed, kmsg.NameForKey(h.key), h.version)
 		}
 		resp = key.handle(c.ctx, c, req)
@@ -239,7 +242,8 @@ func (c *conn) Tick(now time.Time) {
 	case c.busy:
 	case c.ReadsPaused():
 		c.opened = now
-	case c.login.bySASL && !c.login.admitted && now.Sub(c.opened) > loginTimeout, len(c.answers.owed) == 0 && now.Sub(c.IO.LastRead()) > idleTimeout:
+	case c.login.bySASL && !c.login.admitted && now.Sub(c.opened) > loginTimeout,
+		len(c.answers.owed) == 0 && now.Sub(c.IO.LastRead()) > idleTimeout:
 		c.IO.Close(errIdle)
 	}
 }

@@ -22,7 +22,8 @@ func handleConsumerGroupHeartbeat(ctx context.Context, c *conn, req *kmsg.Consum
 		Member: group.Member{Group: req.Group, ID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.MemberEpoch},
 		Client: c.groupClient(), Rack: orEmpty(req.RackID), Assignor: orEmpty(req.ServerAssignor),
 		RebalanceTimeout: millis(req.RebalanceTimeoutMillis), HasOwned: req.Topics != nil,
-		Full: req.RebalanceTimeoutMillis != -1 && req.Topics != nil && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil),
+		Full: req.RebalanceTimeoutMillis != -1 && req.Topics != nil &&
+			(req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil),
 	}
 	for _, t := range req.Topics {
 		for _, index := range t.Partitions {
@@ -36,24 +37,30 @@ func handleConsumerGroupHeartbeat(ctx context.Context, c *conn, req *kmsg.Consum
 		}
 	}
 	r, err := c.front.groups.ConsumerHeartbeat(ctx, c.groupCaller(), beat)
-	if resp.ErrorCode, resp.ErrorMessage = c.groupCode(r.Code, err), orNull(r.Message); err != nil {
+	resp.ErrorCode, resp.ErrorMessage = c.groupCode(r.Code, err), orNull(r.Message)
+	if err != nil {
 		resp.ErrorMessage = shortText(err)
 	}
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = orNull(r.MemberID), r.Epoch, int32(r.Interval.Milliseconds())
 	if r.HasAssignment {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
 		for id, indexes := range byTopicID(r.Assigned) {
-			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: id, Partitions: indexes})
+			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{
+				TopicID: id, Partitions: indexes,
+			})
 		}
 	}
 	return resp
 }
 
 // resolveSubscription fills in the subscription, of which a request has only what has changed, and its topics.
-func (c *conn) resolveSubscription(ctx context.Context, req *kmsg.ConsumerGroupHeartbeatRequest, beat *group.ConsumerHeartbeat) (code int16, err error) {
+func (c *conn) resolveSubscription(
+	ctx context.Context, req *kmsg.ConsumerGroupHeartbeatRequest, beat *group.ConsumerHeartbeat,
+) (code int16, err error) {
 	sub := &beat.Subscription
 	if joins := req.MemberEpoch == 0; !joins {
-		if *sub, err = c.front.groups.Subscription(ctx, c.groupCaller(), beat.Member); err != nil {
+		*sub, err = c.front.groups.Subscription(ctx, c.groupCaller(), beat.Member)
+		if err != nil {
 			return c.groupCode(0, err), err
 		}
 	}
@@ -63,7 +70,9 @@ func (c *conn) resolveSubscription(ctx context.Context, req *kmsg.ConsumerGroupH
 	if req.SubscribedTopicRegex != nil {
 		sub.Regex = *req.SubscribedTopicRegex
 	}
-	for i, t := range c.consumableTopics(ctx, req.Group, len(sub.Names), func(i int) topicRef { return topicRef{name: sub.Names[i]} }) {
+	for i, t := range c.consumableTopics(ctx, req.Group, len(sub.Names), func(i int) topicRef {
+		return topicRef{name: sub.Names[i]}
+	}) {
 		if t.err == nil {
 			beat.Topics = append(beat.Topics, t.Topic)
 		} else if !errors.Is(t.err, errBadName) { // of a bad name, Metadata tells the client

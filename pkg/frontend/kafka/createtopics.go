@@ -21,8 +21,8 @@ const maxTopicName = 249
 
 var internalTopicNames = []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata"}
 
-// CreateTopics makes partitioned topics, each in one step with its configs. The bookies decide how many replicas there are and the
-// balancer who leads, so of a replication factor or an assignment only the number of replicas is kept, to be shown.
+// CreateTopics makes partitioned topics, each in one step with its configs. The bookies decide how many replicas there are and
+// the balancer who leads, so of a replication factor or an assignment only the number of replicas is kept, to be shown.
 func handleCreateTopics(ctx context.Context, c *conn, req *kmsg.CreateTopicsRequest) kmsg.Response {
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	for _, t := range req.Topics {
@@ -30,16 +30,19 @@ func handleCreateTopics(ctx context.Context, c *conn, req *kmsg.CreateTopicsRequ
 		out.Topic = t.Topic
 		resp.Topics = append(resp.Topics, out)
 	}
-	errs := administer(ctx, req.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic }, func(ctx context.Context, i int) error {
-		return c.createTopic(ctx, &req.Topics[i], req.ValidateOnly, &resp.Topics[i])
-	})
+	errs := administer(ctx, req.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic },
+		func(ctx context.Context, i int) error {
+			return c.createTopic(ctx, &req.Topics[i], req.ValidateOnly, &resp.Topics[i])
+		})
 	for i, err := range errs {
 		resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = adminResult(err)
 	}
 	return resp
 }
 
-func (c *conn) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, validateOnly bool, out *kmsg.CreateTopicsResponseTopic) error {
+func (c *conn) createTopic(
+	ctx context.Context, t *kmsg.CreateTopicsRequestTopic, validateOnly bool, out *kmsg.CreateTopicsResponseTopic,
+) error {
 	info, err := c.describe(ctx, t.Topic, authz.TenantAdmin)
 	if !errors.Is(err, catalog.ErrNoSuchTopic) {
 		return cmp.Or(err, fmt.Errorf("%s: %w", t.Topic, catalog.ErrTopicExists))
@@ -54,10 +57,12 @@ func (c *conn) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic
 		return err
 	}
 	made := topicconfig.New(configs, maxMessageSize)
-	if made.Own.Kafka.ReplicationFactor, err = factorWanted(t); err != nil {
+	made.Own.Kafka.ReplicationFactor, err = factorWanted(t)
+	if err != nil {
 		return err
 	}
-	if made.Inherited, err = c.front.inheritedIn(ctx, name.NamespaceName()); err != nil {
+	made.Inherited, err = c.front.inheritedIn(ctx, name.NamespaceName())
+	if err != nil {
 		return err
 	}
 	if !validateOnly {
@@ -71,14 +76,16 @@ func (c *conn) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic
 			out.TopicID = info.ID()
 		}
 	}
-	out.NumPartitions, out.ReplicationFactor = int32(partitions), topicconfig.ReplicationFactor(&made.Own, c.front.own.ReplicationFactor)
+	out.NumPartitions, out.ReplicationFactor = int32(partitions), topicconfig.ReplicationFactor(&made.Own,
+		c.front.own.ReplicationFactor)
 	for _, e := range made.Entries() {
 		out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: e.Name, Value: &e.Value, Source: int8(e.Source)})
 	}
 	return nil
 }
 
-// errInternalTopic refuses one of internalTopicNames. A tool that read such a topic would find it empty, and report that all is well.
+// errInternalTopic refuses one of internalTopicNames. A tool that read such a topic would find it empty, and report that all is
+// well.
 func errInternalTopic(name string) error {
 	return fmt.Errorf("%w: %s is one of Kafka's internal topics, which this cluster does not have", naming.ErrBadTopicName, name)
 }
@@ -90,7 +97,8 @@ func checkNewName(name naming.TopicName) error {
 	}
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 	if n := name.Local; n == "." || n == ".." || len(n) > maxTopicName || strings.Trim(n, allowed) != "" {
-		return fmt.Errorf("%w: %.300q must be up to %d ASCII letters, digits, '.', '_' and '-', and not . or .. alone", naming.ErrBadTopicName, n, maxTopicName)
+		return fmt.Errorf("%w: %.300q must be up to %d ASCII letters, digits, '.', '_' and '-', and not . or .. alone",
+			naming.ErrBadTopicName, n, maxTopicName)
 	}
 	return nil
 }

@@ -15,7 +15,8 @@ const (
 func handleDescribeCluster(ctx context.Context, c *conn, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	if req.Version > 0 && req.EndpointType != endpointOfBrokers {
-		resp.ErrorCode, resp.ErrorMessage = codeUnsupportedEndpoint, new("there are no controllers: any broker takes an administrator's requests")
+		resp.ErrorCode, resp.ErrorMessage = codeUnsupportedEndpoint,
+			new("there are no controllers: any broker takes an administrator's requests")
 		return resp
 	}
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)

@@ -16,8 +16,8 @@ import (
 // maxConfigResources bounds those of one request, since the answer for each is a hundred times its size.
 const maxConfigResources = 20_000
 
-// DescribeConfigs shows the configs of a topic to those who may use it. Of a broker it shows the defaults for new topics, which are
-// no secret, to every client.
+// DescribeConfigs shows the configs of a topic to those who may use it. Of a broker it shows the defaults for new topics, which
+// are no secret, to every client.
 func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
@@ -44,7 +44,9 @@ func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfi
 				IsDefault: e.Source == kmsg.ConfigSourceDefaultConfig, ReadOnly: r.ResourceType != kmsg.ConfigResourceTypeTopic,
 			}
 			if req.IncludeSynonyms {
-				config.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{{Name: e.Name, Value: &e.Value, Source: e.Source}}
+				config.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
+					{Name: e.Name, Value: &e.Value, Source: e.Source},
+				}
 			}
 			out.Configs = append(out.Configs, config)
 		}

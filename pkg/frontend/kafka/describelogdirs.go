@@ -56,7 +56,8 @@ func (c *conn) topicsOfLogDirs(ctx context.Context, req *kmsg.DescribeLogDirsReq
 	topics, seen := make([]namedTopic, len(req.Topics)), map[string]bool{}
 	for i := range topics {
 		t := &topics[i]
-		if t.name, t.err = req.Topics[i].Topic, errNamedTwice; !seen[t.name] {
+		t.name, t.err = req.Topics[i].Topic, errNamedTwice
+		if !seen[t.name] {
 			t.info, t.err = c.describe(ctx, t.name, authz.Lookup)
 		}
 		seen[t.name] = true

@@ -14,8 +14,8 @@
 // # Non-obvious
 //
 //   - Acknowledged messages are never truncated, so no leader epoch is needed. Answers name none, and clients then check none.
-//   - An unknown idempotent producer may begin at any sequence. So after a batch has failed with an error that its client retries,
-//     the connection answers what it has begun and closes: a batch that was sent behind it would overtake the retry.
+//   - An unknown idempotent producer may begin at any sequence. So after a batch has failed with an error that its client
+//     retries, the connection answers what it has begun and closes: a batch that was sent behind it would overtake the retry.
 //   - A broker that has lost a topic without knowing it has an old end. So whatever could reset a consumer is answered only after
 //     the ownership is confirmed.
 //   - librdkafka before 2.11 looks for single versions, so Produce and JoinGroup are advertised from 0.

@@ -60,7 +60,8 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 		for _, p := range t.Partitions {
 			keys = append(keys, partitionKey{refIn(req.Version >= 13, t.Topic, t.TopicID), p.Partition})
 			f.partitions = append(f.partitions, fetchedPartition{
-				asked: p.FetchOffset, offset: p.FetchOffset, limit: int(p.PartitionMaxBytes), start: -1, stable: -1, end: -1, committed: req.IsolationLevel == readCommitted,
+				asked: p.FetchOffset, offset: p.FetchOffset, limit: int(p.PartitionMaxBytes), start: -1, stable: -1, end: -1,
+				committed: req.IsolationLevel == readCommitted,
 			})
 		}
 	}
@@ -88,8 +89,9 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 	return f
 }
 
-// showsMarkers recognizes the Reader of segmentio/kafka-go by its pair of versions, which no other client has. It hands markers to its
-// application as if they were records. So it gets none that moves it past offsets without records, and passes those with the next record.
+// showsMarkers recognizes the Reader of segmentio/kafka-go by its pair of versions, which no other client has. It hands markers
+// to its application as if they were records. So it gets none that moves it past offsets without records, and passes those with
+// the next record.
 func (c *conn) showsMarkers(req *kmsg.FetchRequest) bool {
 	return c.oldestAPIVersions && req.Version == 10
 }
@@ -124,7 +126,8 @@ func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) err
 
 // readAhead begins the next read of a partition whose consumer is behind.
 func (p *fetchedPartition) readAhead(budget *offsetlog.AheadBudget) {
-	if r := p.reader; p.err == nil && p.bytes >= p.limit/2 && p.bytes > 0 && p.offset < p.end && p.pause == 0 {
+	r := p.reader
+	if p.err == nil && p.bytes >= p.limit/2 && p.bytes > 0 && p.offset < p.end && p.pause == 0 {
 		r.ahead = r.log.ReadAhead(r.next, min(p.limit, maxFetch), p.committed, budget)
 	}
 }
@@ -142,7 +145,8 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 			p.pause = p.reader.pause()
 		}
 		if end <= p.offset && p.offset <= tail.End || full || p.pause > 0 {
-			if p.stable, p.end, f.full = tail.Stable, tail.End, f.full || full; p.start < 0 {
+			p.stable, p.end, f.full = tail.Stable, tail.End, f.full || full
+			if p.start < 0 {
 				p.start, p.err = p.reader.start(ctx)
 			}
 			break
@@ -173,7 +177,8 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 			continue
 		}
 		r.lastBatch = len(batch.Data)
-		if room -= len(batch.Data); room < 0 && f.bytes > 0 || p.committed && !p.aborted.add(entry.Payload.Data, verdict) {
+		room -= len(batch.Data)
+		if room < 0 && f.bytes > 0 || p.committed && !p.aborted.add(entry.Payload.Data, verdict) {
 			f.full = true
 			break
 		}
@@ -225,10 +230,12 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 			defer time.AfterFunc(p.pause, wake).Stop()
 			continue
 		}
-		if waiters[i].Wake, waiters[i].Committed = wake, p.committed; p.reader.log.Wait(&waiters[i], p.offset) {
+		waiters[i].Wake, waiters[i].Committed = wake, p.committed
+		if p.reader.log.Wait(&waiters[i], p.offset) {
 			continue
 		}
-		if wake(); p.reader.log.Tail().Limit(p.committed) <= p.offset {
+		wake()
+		if p.reader.log.Tail().Limit(p.committed) <= p.offset {
 			p.err = offsetlog.ErrClosed
 		}
 	}

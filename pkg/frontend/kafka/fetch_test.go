@@ -41,7 +41,8 @@ func TestFetchKeepsItsLimitsAndStarvesNoPartition(t *testing.T) {
 			got = append(got, strings.Fields(listed(t, topic.Partitions[0].RecordBatches))...)
 		}
 	}
-	if slices.Sort(got); fmt.Sprint(got) != "[0=a 0=b 0=c]" {
+	slices.Sort(got)
+	if fmt.Sprint(got) != "[0=a 0=b 0=c]" {
 		t.Errorf("fetched %v", got)
 	}
 }

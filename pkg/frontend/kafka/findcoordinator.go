@@ -23,8 +23,8 @@ const (
 // codeNoTransactions is CLUSTER_AUTHORIZATION_FAILED, the one code after which all clients stop and show the message.
 const codeNoTransactions = 31
 
-// FindCoordinator names the broker of a group or a transactional id, or the one that should take it. It tells nothing of either, so
-// it needs no permission.
+// FindCoordinator names the broker of a group or a transactional id, or the one that should take it. It tells nothing of either,
+// so it needs no permission.
 func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, ownerPatience)
 	defer cancel()
@@ -38,7 +38,9 @@ func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinat
 		resp.Coordinators = c.findCoordinators(ctx, keys, coordinator.TopicOf)
 	case transactionKey:
 		if c.front.core.Transactions != nil {
-			resp.Coordinators = c.findCoordinators(ctx, keys, func(id string) string { return transactions.TopicOf(transactions.CoordinatorOf(id)) })
+			resp.Coordinators = c.findCoordinators(ctx, keys, func(id string) string {
+				return transactions.TopicOf(transactions.CoordinatorOf(id))
+			})
 			break
 		}
 		c.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", c.clientID, "reason", errNoTransactions)
@@ -48,7 +50,8 @@ func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinat
 	}
 	if req.Version < 4 {
 		one := resp.Coordinators[0]
-		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = one.ErrorCode, one.ErrorMessage, one.NodeID, one.Host, one.Port
+		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = one.ErrorCode, one.ErrorMessage,
+			one.NodeID, one.Host, one.Port
 	}
 	return resp
 }
@@ -61,7 +64,9 @@ func noCoordinators(keys []string, code int16, why string) []kmsg.FindCoordinato
 	return all
 }
 
-func (c *conn) findCoordinators(ctx context.Context, keys []string, topicOf func(key string) string) []kmsg.FindCoordinatorResponseCoordinator {
+func (c *conn) findCoordinators(
+	ctx context.Context, keys []string, topicOf func(key string) string,
+) []kmsg.FindCoordinatorResponseCoordinator {
 	byTopic := map[string][]int{}
 	for i, id := range keys {
 		topic := topicOf(id)

@@ -60,7 +60,8 @@ func (f *Frontend) Attach(ctx context.Context, core *broker.Core) error {
 		}
 		port := f.portOf(l)
 		if l.TLS {
-			if port.TLS = f.own.TLSConfig; port.TLS == nil {
+			port.TLS = f.own.TLSConfig
+			if port.TLS == nil {
 				return fmt.Errorf("the Kafka listener %s needs a certificate: set tlsCertificateFilePath and tlsKeyFilePath", l.Name)
 			}
 		}

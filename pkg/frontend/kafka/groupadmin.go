@@ -22,7 +22,9 @@ func handleListGroups(ctx context.Context, c *conn, req *kmsg.ListGroupsRequest)
 	resp.ErrorCode = c.groupCode(group.OK, err)
 	for _, g := range groups {
 		if passes(req.StatesFilter, g.State) && passes(req.TypesFilter, g.Type) {
-			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: g.ID, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type})
+			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
+				Group: g.ID, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type,
+			})
 		}
 	}
 	return resp
@@ -38,7 +40,8 @@ func handleDescribeGroups(ctx context.Context, c *conn, req *kmsg.DescribeGroups
 		case err != nil:
 			g.ErrorCode, g.ErrorMessage = c.groupCode(0, err), shortText(err)
 		case d.Type != group.TypeClassic:
-			if g.State = group.StateDead; req.Version >= 6 {
+			g.State = group.StateDead
+			if req.Version >= 6 {
 				g.ErrorCode, g.ErrorMessage = int16(group.GroupIDNotFound), notFound(&d, group.TypeClassic)
 			}
 		default:
@@ -101,7 +104,9 @@ func (c *conn) describeConsumers(members []group.MemberDescription) (out []kmsg.
 	assignment := func(partitions []group.Partition) (a kmsg.Assignment) {
 		for id, indexes := range byTopicID(partitions) {
 			if name, ok := names[id]; ok {
-				a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: id, Topic: c.front.shownName(name), Partitions: indexes})
+				a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{
+					TopicID: id, Topic: c.front.shownName(name), Partitions: indexes,
+				})
 			}
 		}
 		return a
@@ -109,8 +114,9 @@ func (c *conn) describeConsumers(members []group.MemberDescription) (out []kmsg.
 	for _, m := range members {
 		out = append(out, kmsg.ConsumerGroupDescribeResponseGroupMember{
 			MemberID: m.ID, InstanceID: orNull(m.InstanceID), RackID: orNull(m.Rack), MemberEpoch: m.Epoch, MemberType: consumerMember,
-			ClientID: m.Client.ID, ClientHost: m.Client.Host, SubscribedTopics: m.Subscription.Names, SubscribedTopicRegex: orNull(m.Subscription.Regex),
-			Assignment: assignment(m.Assigned), TargetAssignment: assignment(m.Target),
+			ClientID: m.Client.ID, ClientHost: m.Client.Host, SubscribedTopics: m.Subscription.Names,
+			SubscribedTopicRegex: orNull(m.Subscription.Regex),
+			Assignment:           assignment(m.Assigned), TargetAssignment: assignment(m.Target),
 		})
 	}
 	return out
@@ -121,7 +127,8 @@ func byTopicID(partitions []group.Partition) iter.Seq2[group.TopicID, []int32] {
 	return func(yield func(group.TopicID, []int32) bool) {
 		var indexes []int32
 		for i, p := range partitions {
-			if indexes = append(indexes, p.Index); i+1 < len(partitions) && partitions[i+1].Topic == p.Topic {
+			indexes = append(indexes, p.Index)
+			if i+1 < len(partitions) && partitions[i+1].Topic == p.Topic {
 				continue
 			}
 			if !yield(p.Topic, indexes) {
@@ -145,7 +152,9 @@ func handleOffsetDelete(ctx context.Context, c *conn, req *kmsg.OffsetDeleteRequ
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	partitions := map[string][]int32{}
 	var names []string // of resp.Topics, as the groups know them
-	for i, topic := range c.consumableTopics(ctx, req.Group, len(req.Topics), func(i int) topicRef { return topicRef{name: req.Topics[i].Topic} }) {
+	for i, topic := range c.consumableTopics(ctx, req.Group, len(req.Topics), func(i int) topicRef {
+		return topicRef{name: req.Topics[i].Topic}
+	}) {
 		t := &req.Topics[i]
 		answer := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
@@ -158,7 +167,8 @@ func handleOffsetDelete(ctx context.Context, c *conn, req *kmsg.OffsetDeleteRequ
 		resp.Topics, names = append(resp.Topics, answer), append(names, topic.Name)
 	}
 	subscribed, code, err := c.front.groups.DeleteOffsets(ctx, c.groupCaller(), req.Group, partitions)
-	if resp.ErrorCode = c.groupCode(code, err); resp.ErrorCode != 0 {
+	resp.ErrorCode = c.groupCode(code, err)
+	if resp.ErrorCode != 0 {
 		resp.Topics = nil
 	}
 	for i, t := range resp.Topics {

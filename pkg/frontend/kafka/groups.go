@@ -39,7 +39,8 @@ func (f *Frontend) startGroups() {
 	if core.Transactions != nil {
 		env.Abandoned = f.abandoned
 	}
-	if f.groups = coordinator.New(env, f.own.Groups); core.Transactions != nil {
+	f.groups = coordinator.New(env, f.own.Groups)
+	if core.Transactions != nil {
 		core.Transactions.ServeGroups(f.endInGroup)
 	}
 	context.AfterFunc(core.Lifecycle.Context, f.groups.Close)

@@ -16,9 +16,9 @@ import (
 // readCommitted is the isolation level at which a partition ends at its last stable offset.
 const readCommitted = 1
 
-// abortedList names the aborted transactions among the batches that a Fetch returns for a partition. From each one's offset on, the
-// client drops that producer's batches until an abort marker. It starts afresh with every answer, so a transaction that began earlier is
-// listed with its first batch in this one.
+// abortedList names the aborted transactions among the batches that a Fetch returns for a partition. From each one's offset on,
+// the client drops that producer's batches until an abort marker. It starts afresh with every answer, so a transaction that began
+// earlier is listed with its first batch in this one.
 type abortedList struct {
 	listed   []abortedTransaction // by offset
 	dropping map[int64]bool       // by producer, as the client sees it after the last batch
@@ -48,7 +48,8 @@ func (l *abortedList) add(entry []byte, verdict txnbuffer.Verdict) bool {
 	if l.dropping == nil {
 		l.dropping = map[int64]bool{}
 	}
-	if l.dropping[h.ProducerID] = true; ends {
+	l.dropping[h.ProducerID] = true
+	if ends {
 		delete(l.dropping, h.ProducerID)
 	}
 	return true
@@ -63,7 +64,8 @@ func (l *abortedList) encode(w *writer) {
 	}
 }
 
-// DescribeProducers lists the idempotent and transactional producers that partitions remember, and where their open transactions begin.
+// DescribeProducers lists the idempotent and transactional producers that partitions remember, and where their open transactions
+// begin.
 func handleDescribeProducers(ctx context.Context, c *conn, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	var keys []partitionKey
@@ -88,7 +90,8 @@ func handleDescribeProducers(ctx context.Context, c *conn, req *kmsg.DescribePro
 		results[i].Partition, results[i].ErrorCode = keys[i].index, codeOf(err)
 		for _, p := range producers {
 			results[i].ActiveProducers = append(results[i].ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
-				ProducerID: p.Last.Producer, ProducerEpoch: int32(p.Last.Epoch), LastSequence: p.Last.LastSequence(), LastTimestamp: p.Last.Time,
+				ProducerID: p.Last.Producer, ProducerEpoch: int32(p.Last.Epoch), LastSequence: p.Last.LastSequence(),
+				LastTimestamp:    p.Last.Time,
 				CoordinatorEpoch: -1, CurrentTxnStartOffset: p.TransactionStart,
 			})
 		}

@@ -33,7 +33,9 @@ type isolationRig struct {
 }
 
 func startIsolation(t *testing.T) *isolationRig {
-	r := &isolationRig{rig: start(t), name: brokertest.Parse(t, partitionName), open: map[int64]txn.ID{}, sequences: map[int64]int32{}}
+	r := &isolationRig{
+		rig: start(t), name: brokertest.Parse(t, partitionName), open: map[int64]txn.ID{}, sequences: map[int64]int32{},
+	}
 	r.AnswerForCoordinators(func(q txn.Question) txn.Answer {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -55,9 +57,10 @@ func (r *isolationRig) connectPulsar() {
 }
 
 func transactional(producer int64, sequence int32, value string) []byte {
-	return kafkatest.Batch([]kafkatest.Record{{Timestamp: 1000, Key: []byte(value[:1]), Value: []byte(value)}}, func(b *kmsg.RecordBatch) {
-		b.Attributes, b.ProducerID, b.ProducerEpoch, b.FirstSequence = 0x10, producer, 0, sequence
-	})
+	return kafkatest.Batch([]kafkatest.Record{{Timestamp: 1000, Key: []byte(value[:1]), Value: []byte(value)}},
+		func(b *kmsg.RecordBatch) {
+			b.Attributes, b.ProducerID, b.ProducerEpoch, b.FirstSequence = 0x10, producer, 0, sequence
+		})
 }
 
 // write adds a value, whose first letter is its key, to a producer's transaction. It begins one if need be.
@@ -174,7 +177,8 @@ func TestOpenTransactionInKafkasRequests(t *testing.T) {
 	brokertest.Steps(t, r.Services().Topics.Unload(t.Context(), r.name), nil)
 	r.c = r.dial()
 
-	if p := fetch(r.c, "t", 0); listed(t, p.RecordBatches) != " 0=plain 1=open 2=aborted" || p.LastStableOffset != 1 || p.HighWatermark != 4 {
+	if p := fetch(r.c, "t", 0); listed(t, p.RecordBatches) != " 0=plain 1=open 2=aborted" || p.LastStableOffset != 1 ||
+		p.HighWatermark != 4 {
 		t.Errorf("read_uncommitted gets%s, and the offsets %d and %d", listed(t, p.RecordBatches), p.LastStableOffset, p.HighWatermark)
 	}
 	for _, c := range [][3]int64{{0, -1, 4}, {1, -1, 1}, {0, 1000, 1}, {1, 1000, -1}, {1, -2, 0}} {
@@ -189,7 +193,8 @@ func TestOpenTransactionInKafkasRequests(t *testing.T) {
 		t.Helper()
 		req := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0, 7}}}}
 		got := kafkatest.Call[*kmsg.DescribeProducersResponse](r.c, req).Topics[0].Partitions
-		if p := got[0].ActiveProducers; len(p) != 1 || p[0].ProducerID != 1 || p[0].LastSequence != 0 || p[0].CurrentTxnStartOffset != want || got[1].ErrorCode != 3 {
+		if p := got[0].ActiveProducers; len(p) != 1 || p[0].ProducerID != 1 || p[0].LastSequence != 0 ||
+			p[0].CurrentTxnStartOffset != want || got[1].ErrorCode != 3 {
 			t.Errorf("producers %+v, want a transaction from %d", got, want)
 		}
 	}

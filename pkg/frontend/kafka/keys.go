@@ -15,9 +15,10 @@ type apiKey struct {
 }
 
 func serve[R kmsg.Request](least, most int16, handle func(context.Context, *conn, R) kmsg.Response) apiKey {
-	return apiKey{least: least, most: most, served: true, handle: func(ctx context.Context, c *conn, req kmsg.Request) kmsg.Response {
-		return handle(ctx, c, req.(R))
-	}}
+	return apiKey{least: least, most: most, served: true,
+		handle: func(ctx context.Context, c *conn, req kmsg.Request) kmsg.Response {
+			return handle(ctx, c, req.(R))
+		}}
 }
 
 func (k apiKey) alsoBeforeLogin() apiKey {

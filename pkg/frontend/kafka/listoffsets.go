@@ -55,7 +55,8 @@ func (p *openPartition) findReadable(ctx context.Context, millis int64, committe
 		return found, err
 	}
 	start, err := p.start(ctx)
-	if stable := max(start, p.log.Stable()); millis == timeLatest {
+	stable := max(start, p.log.Stable())
+	if millis == timeLatest {
 		found.Offset = min(found.Offset, stable)
 	} else if found.Offset >= stable {
 		found = offsetlog.Found{Offset: -1, Timestamp: -1}

@@ -154,7 +154,8 @@ func (c *conn) describeOrCreate(ctx context.Context, name string, create bool) (
 		return t, err
 	}
 	policies := topicconfig.New(nil, c.front.core.Options.MaxMessageSize).Own
-	if err := records.CreatePartitionsWith(ctx, t.Name, partitions, policies); err != nil && !errors.Is(err, catalog.ErrTopicExists) {
+	if err := records.CreatePartitionsWith(ctx, t.Name, partitions, policies); err != nil &&
+		!errors.Is(err, catalog.ErrTopicExists) {
 		return t, err
 	}
 	return records.Describe(ctx, t.Name)

@@ -124,7 +124,8 @@ func (n *nodes) live(ctx context.Context, listener string) map[string]node {
 	for _, m := range n.core.Owners.Live() {
 		r, ok := n.recordOf(m)
 		host, text, err := net.SplitHostPort(r.Listeners[listener])
-		if port, _ := strconv.Atoi(text); ok && err == nil {
+		port, _ := strconv.Atoi(text)
+		if ok && err == nil {
 			all[m.Service().Any()] = node{r.ID, host, int32(port)}
 		}
 	}
@@ -134,11 +135,15 @@ func (n *nodes) live(ctx context.Context, listener string) map[string]node {
 // allListen reports whether every live broker has a Kafka listener. Only then may Kafka's clients begin to use a topic: a broker
 // of a build that has none refuses such a topic, and would keep it from Pulsar's clients too.
 func (n *nodes) allListen() bool {
-	silent := func(m ownership.Member) bool { _, ok := n.recordOf(m); return !ok }
+	silent := func(m ownership.Member) bool {
+		_, ok := n.recordOf(m)
+		return !ok
+	}
 	return n.core.Owners.Settled() && !slices.ContainsFunc(n.core.Owners.Live(), silent)
 }
 
-// awaitAllListen is allListen, but waits while this broker is new or its gossip unsettled. A refusal lets later batches overtake, unless their producer is idempotent.
+// awaitAllListen is allListen, but waits while this broker is new or its gossip unsettled. A refusal lets later batches overtake,
+// unless their producer is idempotent.
 func (n *nodes) awaitAllListen(ctx context.Context) bool {
 	for !n.allListen() {
 		if n.core.Owners.Settled() && time.Since(n.started) > meetingTime {

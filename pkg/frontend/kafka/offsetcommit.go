@@ -21,7 +21,9 @@ func handleOffsetCommit(ctx context.Context, c *conn, req *kmsg.OffsetCommitRequ
 	})
 }
 
-func (c *conn) commitOffsets(ctx context.Context, req *kmsg.OffsetCommitRequest, store func(group.Commit) int16) *kmsg.OffsetCommitResponse {
+func (c *conn) commitOffsets(
+	ctx context.Context, req *kmsg.OffsetCommitRequest, store func(group.Commit) int16,
+) *kmsg.OffsetCommitResponse {
 	commit := group.Commit{
 		Member:    group.Member{Group: req.Group, ID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.Generation},
 		Retention: time.Duration(min(max(req.RetentionTimeMillis, 0), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond,
@@ -40,7 +42,8 @@ func (c *conn) commitOffsets(ctx context.Context, req *kmsg.OffsetCommitRequest,
 			}
 			if code == 0 {
 				commit.Offsets = append(commit.Offsets, group.Offset{
-					Topic: topic.Name, TopicID: topic.ID, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: orEmpty(p.Metadata),
+					Topic: topic.Name, TopicID: topic.ID, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
+					Metadata: orEmpty(p.Metadata),
 				})
 			}
 			answer.Partitions = append(answer.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})

@@ -31,7 +31,8 @@ func handleOffsetFetch(ctx context.Context, c *conn, req *kmsg.OffsetFetchReques
 		asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
 	answer := c.fetchOffsets(ctx, &asked, req.RequireStable, false)
-	if resp.ErrorCode = answer.ErrorCode; answer.ErrorCode != 0 && req.Version < 2 { // it has errors only for partitions
+	resp.ErrorCode = answer.ErrorCode
+	if answer.ErrorCode != 0 && req.Version < 2 { // it has errors only for partitions
 		for _, t := range asked.Topics {
 			answer.Topics = append(answer.Topics, offsetsIn(t, nil, answer.ErrorCode))
 		}
@@ -48,11 +49,14 @@ func handleOffsetFetch(ctx context.Context, c *conn, req *kmsg.OffsetFetchReques
 
 // fetchOffsets answers null topics with all that the group has. With stable, the client must ask again for a partition whose
 // offset a transaction may still change.
-func (c *conn) fetchOffsets(ctx context.Context, req *kmsg.OffsetFetchRequestGroup, stable, byID bool) kmsg.OffsetFetchResponseGroup {
+func (c *conn) fetchOffsets(
+	ctx context.Context, req *kmsg.OffsetFetchRequestGroup, stable, byID bool,
+) kmsg.OffsetFetchResponseGroup {
 	resp := kmsg.OffsetFetchResponseGroup{Group: req.Group}
 	from := group.Member{Group: req.Group, ID: orEmpty(req.MemberID), Generation: req.MemberEpoch}
 	offsets, code, err := c.front.groups.Offsets(ctx, c.groupCaller(), from)
-	if resp.ErrorCode = c.groupCode(code, err); resp.ErrorCode != 0 {
+	resp.ErrorCode = c.groupCode(code, err)
+	if resp.ErrorCode != 0 {
 		return resp
 	}
 	byTopic := offsetsByTopic(offsets, stable)
@@ -97,9 +101,13 @@ func mergeTopics(topics []kmsg.OffsetFetchRequestGroupTopic) (merged []kmsg.Offs
 }
 
 // askedForOffsets finds the full names of topics. For those that are given by name, that takes no look at the metadata.
-func (c *conn) askedForOffsets(ctx context.Context, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic, byID bool) []askedTopic {
+func (c *conn) askedForOffsets(
+	ctx context.Context, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic, byID bool,
+) []askedTopic {
 	if byID {
-		return c.consumableTopics(ctx, groupID, len(topics), func(i int) topicRef { return topicRef{id: topics[i].TopicID, byID: true} })
+		return c.consumableTopics(ctx, groupID, len(topics), func(i int) topicRef {
+			return topicRef{id: topics[i].TopicID, byID: true}
+		})
 	}
 	asked := make([]askedTopic, len(topics))
 	for i, t := range topics {
@@ -135,7 +143,9 @@ func offsetsByTopic(offsets coordinator.Offsets, stable bool) map[string]map[int
 }
 
 // offsetsIn answers -1 for a partition without a commit, which is no error.
-func offsetsIn(asked kmsg.OffsetFetchRequestGroupTopic, stored map[int32]fetchedOffset, code int16) kmsg.OffsetFetchResponseGroupTopic {
+func offsetsIn(
+	asked kmsg.OffsetFetchRequestGroupTopic, stored map[int32]fetchedOffset, code int16,
+) kmsg.OffsetFetchResponseGroupTopic {
 	topic := kmsg.OffsetFetchResponseGroupTopic{Topic: asked.Topic, TopicID: asked.TopicID}
 	for _, p := range asked.Partitions {
 		o, ok := stored[p]

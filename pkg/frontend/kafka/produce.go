@@ -51,12 +51,15 @@ func (p *produceRequest) keyOf(topic []byte, index int32) partitionKey {
 
 // walk calls topic for each topic with its number of partitions, then partition for each of those, until that returns false.
 // It reports whether the request is well-formed as far as it was read.
-func (p *produceRequest) walk(topic func(name []byte, partitions int), partition func(name []byte, index int32, records []byte) bool) bool {
+func (p *produceRequest) walk(
+	topic func(name []byte, partitions int), partition func(name []byte, index int32, records []byte) bool,
+) bool {
 	r, count := p.topics, 0
 	for topics := r.length(); topics > 0 && !r.bad; topics-- {
 		name := p.topicIn(&r)
 		partitions := max(0, r.length())
-		if count += 1 + partitions; count > maxProducePartitions {
+		count += 1 + partitions
+		if count > maxProducePartitions {
 			return false
 		}
 		if topic != nil {
@@ -64,7 +67,8 @@ func (p *produceRequest) walk(topic func(name []byte, partitions int), partition
 		}
 		for ; partitions > 0; partitions-- {
 			index, records := r.int32(), r.bytes()
-			if r.skipTags(); r.bad || !partition(name, index, records) {
+			r.skipTags()
+			if r.bad || !partition(name, index, records) {
 				return !r.bad
 			}
 		}
@@ -77,7 +81,8 @@ func (p *produceRequest) walk(topic func(name []byte, partitions int), partition
 // replicas has the entry on disk.
 func (c *conn) handleProduce(root *eventloop.Root, h header, r reader) (handled bool, _ error) {
 	if h.version < 3 {
-		return false, fmt.Errorf("version %d of Produce has a message format that is not supported: the client is older than Kafka 0.11", h.version)
+		return false, fmt.Errorf(
+			"version %d of Produce has a message format that is not supported: the client is older than Kafka 0.11", h.version)
 	}
 	r.flexible = h.version >= 9
 	r.skipTags()
@@ -90,7 +95,8 @@ func (c *conn) handleProduce(root *eventloop.Root, h header, r reader) (handled 
 		c.closeRevoked()
 		switch missing, ok := c.missingSenders(&p); {
 		case !ok || r.bad:
-			return false, fmt.Errorf("%w: Produce, version %d, or it has more than %d partitions", errMalformed, h.version, maxProducePartitions)
+			return false, fmt.Errorf("%w: Produce, version %d, or it has more than %d partitions", errMalformed, h.version,
+				maxProducePartitions)
 		case len(missing) > 0:
 			c.openSenders(missing)
 			return false, nil
@@ -102,7 +108,8 @@ func (c *conn) handleProduce(root *eventloop.Root, h header, r reader) (handled 
 	}
 	at := 0
 	p.walk(nil, func(name []byte, index int32, records []byte) bool {
-		if at++; at <= st.done {
+		at++
+		if at <= st.done {
 			return true
 		}
 		if !c.publish(&p, st.senderOf(&p, name, index), ledger.Payload{Data: records, Owner: root}, name, index) {
@@ -180,7 +187,8 @@ func (c *conn) prepareAnswer(p *produceRequest) {
 			w.stringLength(-1) // a message
 		}
 		w.noTags()
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			w.noTags()
 		}
 		return true

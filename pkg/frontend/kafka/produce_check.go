@@ -30,7 +30,8 @@ type largeBatch struct {
 	rules   kafkabatch.Rules
 }
 
-// checkBatches checks all batches of a request before any is published. If it returns false, the request comes again when that is done.
+// checkBatches checks all batches of a request before any is published. If it returns false, the request comes again when that is
+// done.
 func (c *conn) checkBatches(root *eventloop.Root, p *produceRequest) bool {
 	st := &c.produce
 	if len(st.checked) > 0 {
@@ -119,9 +120,10 @@ type refusedBatch struct {
 // maxRefused bounds the producers whose refusals a sender remembers. A client has one at a time.
 const maxRefused = 16
 
-// keepOrder returns the error for a batch, given that of its checks. A topic lets a producer that it does not know begin at any sequence.
-// So if the first batch is refused, the second would be stored, and the parts of the first that the client sends next never could be.
-// keepOrder therefore refuses the batches that follow a refused one, as a topic does for the producers that it knows.
+// keepOrder returns the error for a batch, given that of its checks. A topic lets a producer that it does not know begin at any
+// sequence. So if the first batch is refused, the second would be stored, and the parts of the first that the client sends next
+// never could be. keepOrder therefore refuses the batches that follow a refused one, as a topic does for the producers that it
+// knows.
 func (s *sender) keepOrder(h *kafkabatch.Header, err error) error {
 	if h.ProducerID < 0 || h.Records == 0 || err == nil && len(s.refused) == 0 {
 		return err

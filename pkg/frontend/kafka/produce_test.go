@@ -17,7 +17,8 @@ func TestEveryVersionOfProduceAndFetch(t *testing.T) {
 	c, next := start(t).dialWith("a", "b"), int64(0)
 	for version := int16(3); version <= 12; version++ {
 		put := produceRequest("a", batchOf("x", "y"))
-		put.Topics = append(put.Topics, produceRequest("missing", batchOf("z")).Topics[0], produceRequest("b", batchOf("z", "z")).Topics[0])
+		put.Topics = append(put.Topics, produceRequest("missing", batchOf("z")).Topics[0],
+			produceRequest("b", batchOf("z", "z")).Topics[0])
 		put.Version = min(version, 10)
 		var got []int64
 		for _, topic := range kafkatest.Call[*kmsg.ProduceResponse](c, put).Topics {
@@ -114,7 +115,8 @@ func TestAPublishRateHoldsARequestBackAndLosesNothing(t *testing.T) {
 			t.Errorf("request %d: offsets %d and %d", i, a, b)
 		}
 	}
-	if s, err := r.TopicStats(t.Context(), "persistent://public/default/b-partition-0"); err != nil || s.PublishRateLimitedTimes == 0 {
+	if s, err := r.TopicStats(t.Context(), "persistent://public/default/b-partition-0"); err != nil ||
+		s.PublishRateLimitedTimes == 0 {
 		t.Errorf("the rate has held nothing back: %v", err)
 	}
 }

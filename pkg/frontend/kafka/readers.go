@@ -40,7 +40,8 @@ type readers struct {
 // openReaders returns a reader or an error for each partition. It blocks while any has to be opened.
 func (c *conn) openReaders(ctx context.Context, keys []partitionKey) ([]*partitionReader, []error) {
 	rs := &c.readers
-	if changes, _ := c.front.core.Catalog.Authorizer.GrantChanges(); changes != rs.grants || rs.byKey == nil || len(rs.byKey) > maxReaders {
+	changes, _ := c.front.core.Catalog.Authorizer.GrantChanges()
+	if changes != rs.grants || rs.byKey == nil || len(rs.byKey) > maxReaders {
 		rs.byKey, rs.grants = map[partitionKey]*partitionReader{}, changes
 	}
 	found, errs := make([]*partitionReader, len(keys)), make([]error, len(keys))
@@ -86,8 +87,9 @@ func (rs *readers) add(key partitionKey, r *partitionReader) {
 	rs.byKey[key], rs.reached[r.loaded.FullName] = r, r.reached
 }
 
-// inDeletedTopic reports, once, that a Fetch goes on from an offset that the connection has reached in a deleted topic of the same name.
-// Many clients keep their position although the topic's id has changed, and would skip the first records of the new topic.
+// inDeletedTopic reports, once, that a Fetch goes on from an offset that the connection has reached in a deleted topic of the
+// same name. Many clients keep their position although the topic's id has changed, and would skip the first records of the new
+// topic.
 func (r *partitionReader) inDeletedTopic(offset int64) bool {
 	if r.reached.topicID == r.id {
 		return false
@@ -102,10 +104,12 @@ func (p *openPartition) start(ctx context.Context) (int64, error) {
 	return jobs.Await(ctx, "start of the log", p.log.Start)
 }
 
-// read returns at least one entry from an offset on, unless that is the end. It is never cut short, since the entries must be released.
+// read returns at least one entry from an offset on, unless that is the end. It is never cut short, since the entries must be
+// released.
 func (r *partitionReader) read(offset int64, size int, committed bool) (got offsetlog.Fetched, err error) {
 	got, ok := r.ahead.Take(offset, committed)
-	if r.ahead = nil; ok {
+	r.ahead = nil
+	if ok {
 		return got, nil
 	}
 	if r.next.Offset != offset {

@@ -15,7 +15,8 @@ import (
 
 func compressed(codec int16, change func(*kmsg.RecordBatch), values ...string) []byte {
 	return batchWith(func(b *kmsg.RecordBatch) {
-		if b.Attributes = codec; change != nil {
+		b.Attributes = codec
+		if change != nil {
 			change(b)
 		}
 	}, values...)
@@ -56,7 +57,9 @@ func TestNoBatchOvertakesARefusedOne(t *testing.T) {
 	expect(t, "create", createBy(c, creation("t", 1, "max.message.bytes=1000")), 0)
 	id := kafkatest.Call[*kmsg.InitProducerIDResponse](c, &kmsg.InitProducerIDRequest{Version: 4}).ProducerID
 	send := func(sequence int32, values ...string) int16 {
-		return produce(c, "t", batchWith(func(b *kmsg.RecordBatch) { b.ProducerID, b.ProducerEpoch, b.FirstSequence = id, 0, sequence }, values...)).ErrorCode
+		return produce(c, "t", batchWith(func(b *kmsg.RecordBatch) {
+			b.ProducerID, b.ProducerEpoch, b.FirstSequence = id, 0, sequence
+		}, values...)).ErrorCode
 	}
 	half := strings.Repeat("x", 600)
 	expect(t, "codes", fmt.Sprint(send(0, half, half), send(2, "c"), send(0, half), send(1, half), send(2, "c")), "10 45 0 0 0")
@@ -79,7 +82,8 @@ func TestConfigsThatCannotActAreRefused(t *testing.T) {
 
 func TestTheConfigsOfRecordsAct(t *testing.T) {
 	c := start(t).dial()
-	expect(t, "create", createBy(c, creation("t", 1, "compression.type=zstd", "message.timestamp.before.max.ms=60000", "message.timestamp.after.max.ms=60000")), 0)
+	expect(t, "create", createBy(c, creation("t", 1, "compression.type=zstd", "message.timestamp.before.max.ms=60000",
+		"message.timestamp.after.max.ms=60000")), 0)
 	at := func(d time.Duration) []byte {
 		return kafkatest.Batch([]kafkatest.Record{{Timestamp: time.Now().Add(d).UnixMilli(), Value: []byte("x")}}, nil)
 	}
@@ -99,7 +103,9 @@ func TestWhatARequestNamesAgainIsAnsweredOnce(t *testing.T) {
 	metadata := &kmsg.MetadataRequest{Version: 11, Topics: slices.Repeat([]kmsg.MetadataRequestTopic{{Topic: new("t")}}, again)}
 	expect(t, "topics in Metadata", len(kafkatest.Call[*kmsg.MetadataResponse](c, metadata).Topics), 1)
 	resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"}
-	configs := &kmsg.DescribeConfigsRequest{Version: 4, Resources: slices.Repeat([]kmsg.DescribeConfigsRequestResource{resource}, again)}
+	configs := &kmsg.DescribeConfigsRequest{
+		Version: 4, Resources: slices.Repeat([]kmsg.DescribeConfigsRequestResource{resource}, again),
+	}
 	expect(t, "resources in DescribeConfigs", len(kafkatest.Call[*kmsg.DescribeConfigsResponse](c, configs).Resources), 1)
 	groups := &kmsg.DescribeGroupsRequest{Version: 5, Groups: slices.Repeat([]string{"g"}, again)}
 	expect(t, "groups in DescribeGroups", len(kafkatest.Call[*kmsg.DescribeGroupsResponse](c, groups).Groups), 1)

@@ -13,8 +13,9 @@ import (
 	"geminga/pkg/security/authz"
 )
 
-// The bookies hold a topic's replicas, and Kafka's clients never talk to one that is not the leader. But tools compare the number of
-// replicas with the factor that they have asked for, and Terraform deletes a topic that has another. So that factor is stored and shown.
+// The bookies hold a topic's replicas, and Kafka's clients never talk to one that is not the leader. But tools compare the number
+// of replicas with the factor that they have asked for, and Terraform deletes a topic that has another. So that factor is stored
+// and shown.
 
 const (
 	codeElectionNotNeeded = 84
@@ -34,8 +35,8 @@ func replicasOf(leader int32, factor int16, live []node) []int32 {
 	return ids
 }
 
-// AlterPartitionReassignments changes the number of replicas that a topic is shown with, for all its partitions. The balancer goes on
-// choosing the leaders.
+// AlterPartitionReassignments changes the number of replicas that a topic is shown with, for all its partitions. The balancer
+// goes on choosing the leaders.
 func handleAlterPartitionReassignments(ctx context.Context, c *conn, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
 	mayChange := req.Version == 0 || req.AllowReplicationFactorChange
 	nameOf := func(t kmsg.AlterPartitionAssignmentsRequestTopic) string { return t.Topic }
@@ -74,7 +75,8 @@ func (c *conn) changeFactor(ctx context.Context, t *kmsg.AlterPartitionAssignmen
 		}
 		factor = cmp.Or(factor, len(p.Replicas))
 		if len(p.Replicas) != factor || factor < 1 || factor > topicconfig.MaxReplicationFactor {
-			return fmt.Errorf("%w: all partitions need the same number of them, from 1 to %d", errBadAssignment, topicconfig.MaxReplicationFactor)
+			return fmt.Errorf("%w: all partitions need the same number of them, from 1 to %d", errBadAssignment,
+				topicconfig.MaxReplicationFactor)
 		}
 	}
 	policies := c.front.core.Catalog.Policies
@@ -103,7 +105,9 @@ func handleElectLeaders(_ context.Context, _ *conn, req *kmsg.ElectLeadersReques
 	for _, t := range req.Topics {
 		out := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
 		for _, index := range t.Partitions {
-			out.Partitions = append(out.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: index, ErrorCode: codeElectionNotNeeded})
+			out.Partitions = append(out.Partitions, kmsg.ElectLeadersResponseTopicPartition{
+				Partition: index, ErrorCode: codeElectionNotNeeded,
+			})
 		}
 		resp.Topics = append(resp.Topics, out)
 	}

@@ -84,7 +84,8 @@ func handleSASLAuthenticate(ctx context.Context, c *conn, req *kmsg.SASLAuthenti
 		resp.ErrorCode, resp.ErrorMessage, c.refusal = codeIllegalSASLState, new("SaslHandshake must come first"), errNotLoggedIn
 		return resp
 	}
-	switch c.refusal = c.logIn(ctx, req.SASLAuthBytes); {
+	c.refusal = c.logIn(ctx, req.SASLAuthBytes)
+	switch {
 	case errors.Is(c.refusal, auth.ErrUnavailable):
 		return noAnswer{resp} // clients take a failed authentication as final
 	case c.refusal != nil:
@@ -136,7 +137,8 @@ func credentialsIn(mechanism, message string) (auth.Credentials, error) {
 // logsInForSize starts the login of a listener without SASL, and reports true, if the next frame is larger than the limit before
 // the login allows. A producer may send its first batch without any request before it that needs a login.
 func (c *conn) logsInForSize(data []byte) bool {
-	if c.busy || c.ending != nil || c.login.state != loginByCertificate || len(data) < 4 || binary.BigEndian.Uint32(data) <= maxBeforeLogin {
+	if c.busy || c.ending != nil || c.login.state != loginByCertificate || len(data) < 4 ||
+		binary.BigEndian.Uint32(data) <= maxBeforeLogin {
 		return false
 	}
 	c.logInByCertificate()

@@ -110,7 +110,8 @@ func (c *conn) addSender(s *sender) {
 func (c *conn) refused(key partitionKey, err error) {
 	c.produce.failed[key] = err
 	if !retriable(codeOf(err)) {
-		c.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", c.clientID, "topic", c.front.describeForLog(key.topic), "reason", err)
+		c.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", c.clientID, "topic",
+			c.front.describeForLog(key.topic), "reason", err)
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 	"geminga/pkg/security/authz"
 )
 
-// topicRef is how a request names a topic: by its name, or in the newest versions by its id. An id never names a later topic of the same
-// name, so a client that has an offset in a deleted topic cannot use it in the next.
+// topicRef is how a request names a topic: by its name, or in the newest versions by its id. An id never names a later topic of
+// the same name, so a client that has an offset in a deleted topic cannot use it in the next.
 type topicRef struct {
 	name string
 	id   [16]byte

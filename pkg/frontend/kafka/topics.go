@@ -38,7 +38,8 @@ func (f *Frontend) topicName(name string) (naming.TopicName, error) {
 
 // kafkaName is the reverse of topicName, in the shortest form.
 func (f *Frontend) kafkaName(name naming.TopicName) string {
-	if name.NamespaceName() == f.own.Namespace && !strings.Contains(name.Local, "/") && !slices.Contains(internalTopicNames, name.Local) {
+	if name.NamespaceName() == f.own.Namespace && !strings.Contains(name.Local, "/") &&
+		!slices.Contains(internalTopicNames, name.Local) {
 		return name.Local
 	}
 	return name.NamespaceName().String() + "/" + name.Local
@@ -83,8 +84,11 @@ type openPartition struct {
 	id     [16]byte // of its topic
 }
 
-// openPartitions opens partitions for a client that has a permission on them, and calls opened for each, many at a time. It blocks.
-func (c *conn) openPartitions(ctx context.Context, keys []partitionKey, need authz.Need, opened func(i int, p openPartition, err error)) {
+// openPartitions opens partitions for a client that has a permission on them, and calls opened for each, many at a time. It
+// blocks.
+func (c *conn) openPartitions(
+	ctx context.Context, keys []partitionKey, need authz.Need, opened func(i int, p openPartition, err error),
+) {
 	unlearned := c.front.learnIDs(ctx, len(keys), func(i int) topicRef { return keys[i].topic })
 	jobs.All(len(keys), func(i int) {
 		ctx, cancel := context.WithTimeout(ctx, metastore.RetryFor)
@@ -118,8 +122,9 @@ func (c *conn) openPartition(ctx context.Context, t catalog.TopicInfo, index int
 	return openPartition{loaded, log, t.ID()}, err
 }
 
-// confirmOwner returns a function that returns nil if this broker still owned a partition after the request had come. An owner that
-// was paused or cut off must not tell a client where the log ends: its successor may have written more. It reads each bundle's record once.
+// confirmOwner returns a function that returns nil if this broker still owned a partition after the request had come. An owner
+// that was paused or cut off must not tell a client where the log ends: its successor may have written more. It reads each
+// bundle's record once.
 func (f *Frontend) confirmOwner(ctx context.Context) func(*openPartition) error {
 	var confirmed sync.Map
 	return func(p *openPartition) error {

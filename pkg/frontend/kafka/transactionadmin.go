@@ -28,10 +28,13 @@ func handleDescribeTransactions(ctx context.Context, c *conn, req *kmsg.Describe
 			p, err = c.front.core.Transactions.Producer(ctx, from.Caller, id)
 			return err
 		})
-		state := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: c.txnCode(err, true), StartTimestamp: -1}
+		state := kmsg.DescribeTransactionsResponseTransactionState{
+			TransactionalID: id, ErrorCode: c.txnCode(err, true), StartTimestamp: -1,
+		}
 		if err == nil {
 			state.State, state.TimeoutMillis = stateNames[p.Status], int32(p.Timeout.Milliseconds())
-			state.ProducerID, state.ProducerEpoch, state.Topics = p.Producer.ID, p.Producer.Epoch, c.front.partitionsOf(p.Transaction.Members)
+			state.ProducerID, state.ProducerEpoch, state.Topics = p.Producer.ID, p.Producer.Epoch,
+				c.front.partitionsOf(p.Transaction.Members)
 		}
 		if opened := p.Transaction.Opened; !opened.IsZero() {
 			state.StartTimestamp = opened.UnixMilli()

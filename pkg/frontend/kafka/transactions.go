@@ -83,20 +83,24 @@ func (c *conn) txnCode(err error, knowsFenced bool) int16 {
 var errTxnWaits = errors.New("the coordinator has not answered in time")
 
 // inSession runs a request of a transactional producer.
-func (c *conn) inSession(ctx context.Context, transactionalID string, id int64, epoch int16, do func(context.Context, txnstate.Session) error) error {
+func (c *conn) inSession(
+	ctx context.Context, transactionalID string, id int64, epoch int16, do func(context.Context, txnstate.Session) error,
+) error {
 	s := c.front.core.Transactions
 	if s == nil {
 		return errNoTransactions
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, txnPatience, errTxnWaits)
 	defer cancel()
-	from := txnstate.Session{Caller: s.Caller(c.login.identity), TransactionalID: transactionalID, Producer: txnstate.Producer{ID: id, Epoch: epoch}}
+	from := txnstate.Session{
+		Caller: s.Caller(c.login.identity), TransactionalID: transactionalID, Producer: txnstate.Producer{ID: id, Epoch: epoch},
+	}
 	from.Connected = c.accepted
 	return do(ctx, from)
 }
 
-// InitProducerId gives an idempotent producer a new id: among 2^63 random ones, none comes twice. A transactional producer gets its
-// id and epoch from its coordinator.
+// InitProducerId gives an idempotent producer a new id: among 2^63 random ones, none comes twice. A transactional producer gets
+// its id and epoch from its coordinator.
 func handleInitProducerID(ctx context.Context, c *conn, req *kmsg.InitProducerIDRequest) kmsg.Response {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	if req.TransactionalID == nil {
@@ -106,11 +110,13 @@ func handleInitProducerID(ctx context.Context, c *conn, req *kmsg.InitProducerID
 		return resp
 	}
 	var p txnstate.Producer
-	err := c.inSession(ctx, *req.TransactionalID, req.ProducerID, req.ProducerEpoch, func(ctx context.Context, from txnstate.Session) (err error) {
-		p, err = c.front.core.Transactions.Init(ctx, from, millis(req.TransactionTimeoutMillis))
-		return err
-	})
-	if resp.ErrorCode = c.txnCode(err, req.Version >= 4); err != nil {
+	err := c.inSession(ctx, *req.TransactionalID, req.ProducerID, req.ProducerEpoch,
+		func(ctx context.Context, from txnstate.Session) (err error) {
+			p, err = c.front.core.Transactions.Init(ctx, from, millis(req.TransactionTimeoutMillis))
+			return err
+		})
+	resp.ErrorCode = c.txnCode(err, req.Version >= 4)
+	if err != nil {
 		p = txnstate.NoProducer()
 	}
 	resp.ProducerID, resp.ProducerEpoch = p.ID, p.Epoch
@@ -126,14 +132,16 @@ func handleAddPartitionsToTxn(ctx context.Context, c *conn, req *kmsg.AddPartiti
 	var members []txnstate.Member
 	var code int16
 	for i, some := range byTopic {
-		if members = append(members, some...); len(some) < len(req.Topics[i].Partitions) {
+		members = append(members, some...)
+		if len(some) < len(req.Topics[i].Partitions) {
 			code = codeNotAttempted
 		}
 	}
 	if code == 0 && len(members) > 0 {
-		code = c.txnCode(c.inSession(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch, func(ctx context.Context, from txnstate.Session) error {
-			return c.front.core.Transactions.Extend(ctx, from, members)
-		}), req.Version >= 2)
+		code = c.txnCode(c.inSession(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch,
+			func(ctx context.Context, from txnstate.Session) error {
+				return c.front.core.Transactions.Extend(ctx, from, members)
+			}), req.Version >= 2)
 	}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
@@ -143,7 +151,9 @@ func handleAddPartitionsToTxn(ctx context.Context, c *conn, req *kmsg.AddPartiti
 	return resp
 }
 
-func (c *conn) partitionsToAdd(ctx context.Context, asked kmsg.AddPartitionsToTxnRequestTopic) (members []txnstate.Member, answer kmsg.AddPartitionsToTxnResponseTopic) {
+func (c *conn) partitionsToAdd(
+	ctx context.Context, asked kmsg.AddPartitionsToTxnRequestTopic,
+) (members []txnstate.Member, answer kmsg.AddPartitionsToTxnResponseTopic) {
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 	defer cancel()
 	t, topicErr := c.describe(ctx, asked.Topic, authz.Produce)
@@ -169,22 +179,25 @@ func groupParticipant(groupID string) txnstate.Participant {
 // AddOffsetsToTxn adds a group. That changes nothing in the group: TxnOffsetCommit checks the permissions.
 func handleAddOffsetsToTxn(ctx context.Context, c *conn, req *kmsg.AddOffsetsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
-	resp.ErrorCode = c.txnCode(c.inSession(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch, func(ctx context.Context, from txnstate.Session) error {
-		return c.front.core.Transactions.Extend(ctx, from, []txnstate.Member{{Participant: groupParticipant(req.Group)}})
-	}), req.Version >= 2)
+	resp.ErrorCode = c.txnCode(c.inSession(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch,
+		func(ctx context.Context, from txnstate.Session) error {
+			return c.front.core.Transactions.Extend(ctx, from, []txnstate.Member{{Participant: groupParticipant(req.Group)}})
+		}), req.Version >= 2)
 	return resp
 }
 
-// EndTxn is answered when the decision is stored. From version 5 on it raises the epoch, so that nothing which is delayed can reach
-// the next transaction (KIP-890).
+// EndTxn is answered when the decision is stored. From version 5 on it raises the epoch, so that nothing which is delayed can
+// reach the next transaction (KIP-890).
 func handleEndTxn(ctx context.Context, c *conn, req *kmsg.EndTxnRequest) kmsg.Response {
 	var next txnstate.Producer
-	err := c.inSession(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch, func(ctx context.Context, from txnstate.Session) (err error) {
-		next, err = c.front.core.Transactions.EndProducer(ctx, from, req.Commit, req.Version >= 5)
-		return err
-	})
+	err := c.inSession(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch,
+		func(ctx context.Context, from txnstate.Session) (err error) {
+			next, err = c.front.core.Transactions.EndProducer(ctx, from, req.Commit, req.Version >= 5)
+			return err
+		})
 	resp := kmsg.NewPtrEndTxnResponse()
-	if resp.ErrorCode = c.txnCode(err, req.Version >= 2); err == nil {
+	resp.ErrorCode = c.txnCode(err, req.Version >= 2)
+	if err == nil {
 		resp.ProducerID, resp.ProducerEpoch = next.ID, next.Epoch
 	}
 	return resp
@@ -192,7 +205,9 @@ func handleEndTxn(ctx context.Context, c *conn, req *kmsg.EndTxnRequest) kmsg.Re
 
 // TxnOffsetCommit goes to the group's coordinator, which asks the transaction's. From version 5 on it adds the group itself.
 func handleTxnOffsetCommit(ctx context.Context, c *conn, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
-	plain := &kmsg.OffsetCommitRequest{Group: req.Group, Generation: req.Generation, MemberID: req.MemberID, InstanceID: req.InstanceID}
+	plain := &kmsg.OffsetCommitRequest{
+		Group: req.Group, Generation: req.Generation, MemberID: req.MemberID, InstanceID: req.InstanceID,
+	}
 	if req.Version >= 6 {
 		plain.Version = commitByIDSince
 	}
@@ -206,10 +221,14 @@ func handleTxnOffsetCommit(ctx context.Context, c *conn, req *kmsg.TxnOffsetComm
 		plain.Topics = append(plain.Topics, topic)
 	}
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
-	for _, t := range c.commitOffsets(ctx, plain, func(commit group.Commit) int16 { return c.commitInTransaction(ctx, req, commit) }).Topics {
+	for _, t := range c.commitOffsets(ctx, plain, func(commit group.Commit) int16 {
+		return c.commitInTransaction(ctx, req, commit)
+	}).Topics {
 		topic := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: p.ErrorCode})
+			topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{
+				Partition: p.Partition, ErrorCode: p.ErrorCode,
+			})
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
@@ -222,7 +241,9 @@ func (c *conn) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetCommi
 		return codeTransactionalIDDenied
 	}
 	who := s.Caller(c.login.identity)
-	q := txn.Question{Producer: txn.Producer{Kafka: true, ID: req.ProducerID, Epoch: req.ProducerEpoch}, Add: req.Version >= 5, Role: who.Role}
+	q := txn.Question{
+		Producer: txn.Producer{Kafka: true, ID: req.ProducerID, Epoch: req.ProducerEpoch}, Add: req.Version >= 5, Role: who.Role,
+	}
 	var refusal int16
 	code, err := c.front.groups.CommitIn(ctx, c.groupCaller(), commit, func(ctx context.Context) (t group.Transaction, _ error) {
 		switch a, err := s.VerifyFor(ctx, groupParticipant(req.Group), q); {

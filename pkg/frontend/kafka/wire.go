@@ -44,7 +44,8 @@ func (r *reader) uvarint() int {
 	if n <= 0 || v > math.MaxInt32 {
 		n = -1
 	}
-	if r.take(n); r.bad {
+	r.take(n)
+	if r.bad {
 		return 0
 	}
 	return int(v)

@@ -13,7 +13,9 @@ func FuzzProduce(f *testing.F) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for version := int16(3); version <= 10; version++ {
 		req := kmsg.ProduceRequest{Version: version, Topics: []kmsg.ProduceRequestTopic{
-			{Topic: "a", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: 1, Records: []byte("batch")}, {Partition: 2}}}, {Topic: "b"},
+			{
+				Topic: "a", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: 1, Records: []byte("batch")}, {Partition: 2}},
+			}, {Topic: "b"},
 		}}
 		good := req.AppendTo(nil)
 		for i := range 300 {
@@ -30,7 +32,10 @@ func FuzzProduce(f *testing.F) {
 		p.topics = reader{b: body, flexible: p.version >= 9}
 		p.topics.string()
 		p.topics.take(6)
-		if !p.walk(nil, func([]byte, int32, []byte) bool { partitions++; return true }) {
+		if !p.walk(nil, func([]byte, int32, []byte) bool {
+			partitions++
+			return true
+		}) {
 			return
 		}
 		var c conn

@@ -13,7 +13,8 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// maxAuthFrame bounds what an unauthenticated client can make the broker buffer. It has room for a proxy's token and its client's.
+// maxAuthFrame bounds what an unauthenticated client can make the broker buffer. It has room for a proxy's token and its
+// client's.
 const maxAuthFrame = 64 << 10
 
 // authState is the progress of a connection's authentication. Loop-owned.
@@ -77,8 +78,8 @@ func (c *conn) refuseCredentials(err error) {
 	c.IO.CloseAfterFlush(err)
 }
 
-// refuseThroughProxy answers CONNECTED, and then refuses each request. Pulsar's proxy reports a refused CONNECT to its client as a
-// passing fault, so that the client tries until its time is up, but it passes on why a request was denied. The connection never
+// refuseThroughProxy answers CONNECTED, and then refuses each request. Pulsar's proxy reports a refused CONNECT to its client as
+// a passing fault, so that the client tries until its time is up, but it passes on why a request was denied. The connection never
 // counts as connected, and ends with the time for the handshake.
 func (c *conn) refuseThroughProxy(err error) {
 	c.auth.refusal = fmt.Errorf("%w: %w", authz.ErrDenied, err)

@@ -48,11 +48,12 @@ func withShortTokens(forwarded bool) func(*brokertest.Options) {
 // tokenConnect is CONNECT with a token, or with "proxy's/client's".
 func tokenConnect(tokens string, refreshes bool) []byte {
 	own, original, _ := strings.Cut(tokens, "/")
-	b, _ := protocol.AppendCommand(nil, &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_CONNECT.Enum(), Connect: &pulsarpb.CommandConnect{
-		ClientVersion: new("test"), ProtocolVersion: new(int32(protocol.Version)), AuthMethodName: new("token"), AuthData: []byte(own),
-		OriginalPrincipal: &original, OriginalAuthMethod: new("token"), OriginalAuthData: &original,
-		FeatureFlags: &pulsarpb.FeatureFlags{SupportsAuthRefresh: &refreshes},
-	}})
+	b, _ := protocol.AppendCommand(nil,
+		&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_CONNECT.Enum(), Connect: &pulsarpb.CommandConnect{
+			ClientVersion: new("test"), ProtocolVersion: new(int32(protocol.Version)), AuthMethodName: new("token"), AuthData: []byte(own),
+			OriginalPrincipal: &original, OriginalAuthMethod: new("token"), OriginalAuthData: &original,
+			FeatureFlags: &pulsarpb.FeatureFlags{SupportsAuthRefresh: &refreshes},
+		}})
 	return b
 }
 
@@ -69,7 +70,9 @@ func answerChallenge(p *brokertest.Peer, token string) {
 		p.T.Errorf("the Java client refreshes nothing for %v", c)
 	}
 	p.Send(&pulsarpb.BaseCommand{
-		Type: pulsarpb.BaseCommand_AUTH_RESPONSE.Enum(), AuthResponse: &pulsarpb.CommandAuthResponse{Response: &pulsarpb.AuthData{AuthData: []byte(token)}},
+		Type: pulsarpb.BaseCommand_AUTH_RESPONSE.Enum(), AuthResponse: &pulsarpb.CommandAuthResponse{
+			Response: &pulsarpb.AuthData{AuthData: []byte(token)},
+		},
 	})
 }
 
@@ -95,14 +98,16 @@ func TestNothingIsServedBeforeAuthentication(t *testing.T) {
 		} {
 			p, began := brokertest.Pipe(g.T, g.Broker), time.Now()
 			p.Write(append(tokenConnect(tokens, true), brokertest.LookupFrame(t)...))
-			if logIn(g, "bob", true).Lookup(brokertest.Name(1)); time.Since(began) > time.Second {
+			logIn(g, "bob", true).Lookup(brokertest.Name(1))
+			if time.Since(began) > time.Second {
 				t.Errorf("%s has held up another client", tokens)
 			}
 			endsWith(p, code)
 		}
 		p, began := brokertest.Pipe(g.T, g.Broker), time.Now()
 		p.Write(binary.BigEndian.AppendUint32(nil, pulsar.MaxAuthFrame+1))
-		if endsWith(p); time.Since(began) > time.Second {
+		endsWith(p)
+		if time.Since(began) > time.Second {
 			t.Error("the broker has waited for a stranger's large frame")
 		}
 	})
@@ -121,7 +126,8 @@ func TestAProxysClientLearnsWhyItIsRefused(t *testing.T) {
 		if r.GetError() != pulsarpb.ServerError_AuthorizationError || !strings.Contains(r.GetMessage(), "expired") {
 			t.Errorf("answered %v", r)
 		}
-		if endsWith(p); time.Since(began) > 7*time.Second {
+		endsWith(p)
+		if time.Since(began) > 7*time.Second {
 			t.Error("the connection has outlived the time for a handshake")
 		}
 	})

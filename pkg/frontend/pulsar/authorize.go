@@ -78,8 +78,10 @@ func (c *conn) refuseCommand(cmd *pulsarpb.BaseCommand, err error) {
 		})
 	case pulsarpb.BaseCommand_GET_OR_CREATE_SCHEMA:
 		c.reply(&pulsarpb.BaseCommand{
-			Type:                      pulsarpb.BaseCommand_GET_OR_CREATE_SCHEMA_RESPONSE.Enum(),
-			GetOrCreateSchemaResponse: &pulsarpb.CommandGetOrCreateSchemaResponse{RequestId: &request, ErrorCode: code, ErrorMessage: text},
+			Type: pulsarpb.BaseCommand_GET_OR_CREATE_SCHEMA_RESPONSE.Enum(),
+			GetOrCreateSchemaResponse: &pulsarpb.CommandGetOrCreateSchemaResponse{
+				RequestId: &request, ErrorCode: code, ErrorMessage: text,
+			},
 		})
 	default:
 		c.fail(request, err)

@@ -38,13 +38,18 @@ func startGuarded(t *testing.T, change ...func(*brokertest.Options)) *brokertest
 }
 
 func editGrants(t *testing.T, s *brokertest.Broker, edit func(*policy.Policies)) {
-	if err := s.Services().Policies.EditNamespacePolicies(t.Context(), naming.NamespaceName{Tenant: "public", Namespace: "default"}, edit); err != nil {
+	err := s.Services().Policies.EditNamespacePolicies(t.Context(), naming.NamespaceName{
+		Tenant: "public", Namespace: "default",
+	}, edit)
+	if err != nil {
 		t.Fatal(err)
 	}
 }
 
 func connectRole(t *testing.T, s *brokertest.Broker, role string) *brokertest.Peer {
-	p, cmd := brokertest.Dial(t, s), &pulsarpb.CommandConnect{ClientVersion: new("test"), ProtocolVersion: proto.Int32(protocol.Version)}
+	p, cmd := brokertest.Dial(t, s), &pulsarpb.CommandConnect{
+		ClientVersion: new("test"), ProtocolVersion: proto.Int32(protocol.Version),
+	}
 	if role != "nobody" {
 		cmd.AuthMethodName, cmd.AuthData = new(auth.MethodToken), []byte(role)
 	}
@@ -72,8 +77,9 @@ func fillRequired(m protoreflect.Message, texts map[protoreflect.Name]string) {
 func TestEveryCommandAsEveryRole(t *testing.T) {
 	const either = "consumer producer admin root"
 	allowed := map[string]string{
-		"LOOKUP": either, "PARTITIONED_METADATA": either, "GET_TOPICS_OF_NAMESPACE": either, "WATCH_TOPIC_LIST": either, "GET_SCHEMA": either,
-		"PRODUCER": "producer admin root", "GET_OR_CREATE_SCHEMA": "producer admin root", "SUBSCRIBE": "consumer admin root",
+		"LOOKUP": either, "PARTITIONED_METADATA": either, "GET_TOPICS_OF_NAMESPACE": either, "WATCH_TOPIC_LIST": either,
+		"GET_SCHEMA": either,
+		"PRODUCER":   "producer admin root", "GET_OR_CREATE_SCHEMA": "producer admin root", "SUBSCRIBE": "consumer admin root",
 	}
 	s := startGuarded(t)
 	owner := connectRole(t, s, "root") // has the ids that the others name
@@ -132,7 +138,8 @@ func TestTwoCommandsInOneFrame(t *testing.T) {
 	allowed, _ := proto.Marshal(brokertest.LookupCommand(brokertest.Name(1), new(uint64(1))))
 	for _, both := range []string{string(forbidden) + string(allowed), string(allowed) + string(forbidden)} {
 		p := connectRole(t, s, "producer")
-		p.Write(append(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, uint32(4+len(both))), uint32(len(both))), both...))
+		p.Write(append(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, uint32(4+len(both))), uint32(len(both))),
+			both...))
 		if answer, _, _ := p.Frame(); answer.GetProducerSuccess() != nil {
 			t.Errorf("answered %v", answer)
 		}
@@ -156,9 +163,12 @@ func TestRevokingClosesWhatIsOpen(t *testing.T) {
 			s := startGuarded(t)
 			p, root := connectRole(t, s, role), connectRole(t, s, "root")
 			root.Producer(brokertest.Name(1), 1, "")
-			open, opened, closed := brokertest.ProducerCommand(brokertest.Name(1), 1, 1, ""), pulsarpb.BaseCommand_PRODUCER_SUCCESS, pulsarpb.BaseCommand_CLOSE_PRODUCER
+			open, opened, closed := brokertest.ProducerCommand(brokertest.Name(1), 1, 1, ""), pulsarpb.BaseCommand_PRODUCER_SUCCESS,
+				pulsarpb.BaseCommand_CLOSE_PRODUCER
 			if role == "consumer" {
-				open, opened, closed = brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s"}.Command(p.Id()), pulsarpb.BaseCommand_SUCCESS, pulsarpb.BaseCommand_CLOSE_CONSUMER
+				open, opened, closed = brokertest.Subscribing{
+					Topic: brokertest.Name(1), Name: "s",
+				}.Command(p.Id()), pulsarpb.BaseCommand_SUCCESS, pulsarpb.BaseCommand_CLOSE_CONSUMER
 			}
 			p.Send(open)
 			p.Expect(opened)

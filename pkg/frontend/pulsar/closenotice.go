@@ -64,7 +64,9 @@ func (c *conn) addressAmong(byListener map[string]ownership.Endpoints) ownership
 		return byListener[c.lookupListener]
 	}
 	for name := range c.server.listeners.OuterListeners() {
-		if !slices.ContainsFunc(slices.Concat(c.server.own.BindAddresses, c.server.own.BindAddressesTLS), func(b BindAddress) bool { return b.Listener == name }) {
+		if !slices.ContainsFunc(slices.Concat(c.server.own.BindAddresses, c.server.own.BindAddressesTLS), func(b BindAddress) bool {
+			return b.Listener == name
+		}) {
 			return ownership.Endpoints{} // the clients of that listener may come by any port
 		}
 	}

@@ -103,7 +103,8 @@ func (t *ackTask) loadTransaction(a *protocol.Ack, repeatsEarlier bool) {
 	for i := range a.MessageIDs {
 		t.sizes = append(t.sizes, a.MessageIDs[i].BatchSize)
 	}
-	t.request.Txn, t.request.BatchSizes, t.request.RepeatsEarlier = txn.ID{Most: a.TxnMost, Least: a.TxnLeast}, t.sizes, repeatsEarlier
+	t.request.Txn, t.request.BatchSizes, t.request.RepeatsEarlier = txn.ID{Most: a.TxnMost, Least: a.TxnLeast},
+		t.sizes, repeatsEarlier
 }
 
 // Run acknowledges on the subscription's executor.

@@ -5,8 +5,9 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// CLOSE_CONSUMER removes a consumer; its unacknowledged messages are redelivered. SUCCESS comes when it has left the subscription,
-// so the client may subscribe again at once. A consumer that is still opening is cancelled. An unknown id is SUCCESS, as in Pulsar.
+// CLOSE_CONSUMER removes a consumer; its unacknowledged messages are redelivered. SUCCESS comes when it has left the
+// subscription, so the client may subscribe again at once. A consumer that is still opening is cancelled. An unknown id is
+// SUCCESS, as in Pulsar.
 func handleCloseConsumer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	id, request := cmd.CloseConsumer.GetConsumerId(), cmd.CloseConsumer.GetRequestId()
 	k := c.consumers[id]

@@ -71,8 +71,10 @@ func (c *conn) replyConnected() {
 			ProtocolVersion: proto.Int32(c.version),
 			MaxMessageSize:  proto.Int32(int32(c.chooseMessageSize())),
 			FeatureFlags: &pulsarpb.FeatureFlags{
-				SupportsTopicWatchers: proto.Bool(c.server.opts.Watch != nil), SupportsGetPartitionedMetadataWithoutAutoCreation: proto.Bool(true),
-				SupportsReplDedupByLidAndEid: proto.Bool(true), SupportsKafkaBatches: trueOrAbsent(c.server.opts.Topic.Offsets),
+				SupportsTopicWatchers:                             proto.Bool(c.server.opts.Watch != nil),
+				SupportsGetPartitionedMetadataWithoutAutoCreation: proto.Bool(true),
+				SupportsReplDedupByLidAndEid:                      proto.Bool(true),
+				SupportsKafkaBatches:                              trueOrAbsent(c.server.opts.Topic.Offsets),
 			},
 		},
 	})

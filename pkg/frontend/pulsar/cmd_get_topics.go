@@ -23,12 +23,16 @@ func handleGetTopics(c *conn, cmd *pulsarpb.BaseCommand) error {
 			c.fail(req.GetRequestId(), err)
 			return
 		}
-		c.reply(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_GET_TOPICS_OF_NAMESPACE_RESPONSE.Enum(), GetTopicsOfNamespaceResponse: r})
+		c.reply(&pulsarpb.BaseCommand{
+			Type: pulsarpb.BaseCommand_GET_TOPICS_OF_NAMESPACE_RESPONSE.Enum(), GetTopicsOfNamespaceResponse: r,
+		})
 	})
 	return nil
 }
 
-func listTopics(ctx context.Context, records *catalog.Catalog, req *pulsarpb.CommandGetTopicsOfNamespace) (*pulsarpb.CommandGetTopicsOfNamespaceResponse, error) {
+func listTopics(
+	ctx context.Context, records *catalog.Catalog, req *pulsarpb.CommandGetTopicsOfNamespace,
+) (*pulsarpb.CommandGetTopicsOfNamespaceResponse, error) {
 	ns, err := naming.ParseNamespaceName(req.GetNamespace())
 	var names []string
 	if err == nil && req.GetMode() != pulsarpb.CommandGetTopicsOfNamespace_NON_PERSISTENT {

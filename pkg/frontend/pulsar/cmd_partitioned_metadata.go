@@ -13,10 +13,10 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// PARTITIONED_METADATA returns the number of partitions of a topic; 0 if it is not partitioned or does not exist yet. A missing topic
-// is created if automatic creation makes partitioned topics. It is TopicNotFound if the policies or the client
-// (metadata_auto_creation_enabled) forbid creation.
-// Clients with transactions first ask for the coordinators' topic. If transactions are off, NotAllowedError makes them fail at once.
+// PARTITIONED_METADATA returns the number of partitions of a topic; 0 if it is not partitioned or does not exist yet. A missing
+// topic is created if automatic creation makes partitioned topics. It is TopicNotFound if the policies or the client
+// (metadata_auto_creation_enabled) forbid creation. Clients with transactions first ask for the coordinators' topic. If
+// transactions are off, NotAllowedError makes them fail at once.
 func handlePartitionedMetadata(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.PartitionMetadata
 	request := req.GetRequestId()
@@ -71,7 +71,8 @@ func (c *conn) replyPartitions(request uint64, p partitioning, err error) {
 // kept only if this broker is shutting down, if the client would give up on another, or for an unknown listener, as in Pulsar.
 func (c *conn) lookupErrorCode(err error) protocol.ServerError {
 	code := c.server.errors.codeOf(err)
-	if code == pulsarpb.ServerError_ServiceNotReady && !c.server.life.Closing.Load() && !c.givesUpOnMetadataError() && !errors.Is(err, ownership.ErrNoListener) {
+	if code == pulsarpb.ServerError_ServiceNotReady && !c.server.life.Closing.Load() && !c.givesUpOnMetadataError() &&
+		!errors.Is(err, ownership.ErrNoListener) {
 		return pulsarpb.ServerError_MetadataError
 	}
 	return code

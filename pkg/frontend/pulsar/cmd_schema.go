@@ -44,8 +44,8 @@ func handleGetSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
 	return nil
 }
 
-// GET_OR_CREATE_SCHEMA registers a schema as PRODUCER does, for messages whose schema differs from their producer's. The type None
-// means no schema here. The topic must exist.
+// GET_OR_CREATE_SCHEMA registers a schema as PRODUCER does, for messages whose schema differs from their producer's. The type
+// None means no schema here. The topic must exist.
 func handleGetOrCreateSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req, s := cmd.GetOrCreateSchema, c.server
 	declared := req.GetSchema()

@@ -57,7 +57,8 @@ func handleSend(c *conn, root *eventloop.Root) error {
 		Replicated: st.meta.Replicated, Marker: st.meta.IsMarker, KafkaBatch: kafka,
 		Payload: ledger.Payload{Data: f.Payload, Owner: root, Checksum: st.section.WholeChecksum(f.Payload)},
 	}
-	if id := (txn.ID{Most: s.TxnMost, Least: s.TxnLeast}); s.InTxn && id != (txn.ID{}) { // the Go client leaves it out of the metadata
+	id := txn.ID{Most: s.TxnMost, Least: s.TxnLeast}
+	if s.InTxn && id != (txn.ID{}) { // the Go client leaves it out of the metadata
 		m.Txn = c.claim(id)
 	}
 	if p.bySource {

@@ -64,9 +64,11 @@ func (c *conn) txnError(err error) (*protocol.ServerError, *string) {
 	return &code, new(c.server.errors.text(code, err))
 }
 
-// askCoordinator runs a request on a goroutine, and its answer on the loop. Without transactions it answers ERROR, NotAllowedError,
-// which every client takes for a failed request.
-func (c *conn) askCoordinator(request uint64, ask func(context.Context, txnstate.Caller) error, answer func(*protocol.ServerError, *string)) {
+// askCoordinator runs a request on a goroutine, and its answer on the loop. Without transactions it answers ERROR,
+// NotAllowedError, which every client takes for a failed request.
+func (c *conn) askCoordinator(
+	request uint64, ask func(context.Context, txnstate.Caller) error, answer func(*protocol.ServerError, *string),
+) {
 	s := c.server
 	if s.transactions == nil {
 		c.fail(request, errNoTransactions)
@@ -103,8 +105,10 @@ func handleTCConnect(c *conn, cmd *pulsarpb.BaseCommand) error {
 		return s.metadata.Retry(ctx, func(ctx context.Context) error { return s.transactions.Connect(ctx, req.GetTcId()) })
 	}, func(code *protocol.ServerError, text *string) {
 		c.reply(&pulsarpb.BaseCommand{
-			Type:                    pulsarpb.BaseCommand_TC_CLIENT_CONNECT_RESPONSE.Enum(),
-			TcClientConnectResponse: &pulsarpb.CommandTcClientConnectResponse{RequestId: new(req.GetRequestId()), Error: code, Message: text},
+			Type: pulsarpb.BaseCommand_TC_CLIENT_CONNECT_RESPONSE.Enum(),
+			TcClientConnectResponse: &pulsarpb.CommandTcClientConnectResponse{
+				RequestId: new(req.GetRequestId()), Error: code, Message: text,
+			},
 		})
 	})
 	return nil
@@ -182,7 +186,8 @@ func (c *conn) addToTxn(id txn.ID, wanted []txnstate.Participant) func(context.C
 			p, need := wanted[i], authz.Produce
 			name, err := naming.ParseTopicName(p.Topic)
 			if p.Kind == txnstate.Subscription {
-				if need = authz.Consume; p.Name == "" {
+				need = authz.Consume
+				if p.Name == "" {
 					err = txnstate.ErrBadName
 				}
 			}
@@ -192,7 +197,8 @@ func (c *conn) addToTxn(id txn.ID, wanted []txnstate.Participant) func(context.C
 			if err != nil {
 				return err
 			}
-			if members[i].Participant = p; name.String() != p.Topic {
+			members[i].Participant = p
+			if name.String() != p.Topic {
 				members[i].Topic, members[i].Alias = name.String(), p.Topic
 			}
 		}

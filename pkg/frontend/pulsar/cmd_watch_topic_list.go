@@ -81,16 +81,20 @@ func (w *watcher) answer(names []string) {
 		names = nil
 	}
 	w.send(&pulsarpb.BaseCommand{
-		Type:                  pulsarpb.BaseCommand_WATCH_TOPIC_LIST_SUCCESS.Enum(),
-		WatchTopicListSuccess: &pulsarpb.CommandWatchTopicListSuccess{RequestId: &request, WatcherId: &w.id, Topic: names, TopicsHash: &hash},
+		Type: pulsarpb.BaseCommand_WATCH_TOPIC_LIST_SUCCESS.Enum(),
+		WatchTopicListSuccess: &pulsarpb.CommandWatchTopicListSuccess{
+			RequestId: &request, WatcherId: &w.id, Topic: names, TopicsHash: &hash,
+		},
 	})
 }
 
 func (w *watcher) notify(names, added, removed []string) {
 	hash := catalog.ListHash(names)
 	w.send(&pulsarpb.BaseCommand{
-		Type:             pulsarpb.BaseCommand_WATCH_TOPIC_UPDATE.Enum(),
-		WatchTopicUpdate: &pulsarpb.CommandWatchTopicUpdate{WatcherId: &w.id, NewTopics: added, DeletedTopics: removed, TopicsHash: &hash},
+		Type: pulsarpb.BaseCommand_WATCH_TOPIC_UPDATE.Enum(),
+		WatchTopicUpdate: &pulsarpb.CommandWatchTopicUpdate{
+			WatcherId: &w.id, NewTopics: added, DeletedTopics: removed, TopicsHash: &hash,
+		},
 	})
 }
 

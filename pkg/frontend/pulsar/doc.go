@@ -18,7 +18,8 @@
 //
 // # Non-obvious
 //
-//   - A SEND for a producer that the broker has closed was in flight, and is no protocol error: conn.closedProducers (TestUnload).
+//   - A SEND for a producer that the broker has closed was in flight, and is no protocol error: conn.closedProducers
+//     (TestUnload).
 //   - SEND_ERROR makes clients drop the connection, so storage failures never cause one (TestLostTopic).
 //   - Clients match words in error texts: errorTable.text (TestTransientTexts).
 //   - ServiceNotReady in a lookup response makes clients disconnect: lookupErrorCode (TestLookupsWaitForTheMetadata).

@@ -124,7 +124,8 @@ func fatalWords() []string {
 	}
 }
 
-// text returns the message for a client. Names that users choose may contain a fatal word: a transient error then gets a generic text.
+// text returns the message for a client. Names that users choose may contain a fatal word: a transient error then gets a generic
+// text.
 func (et *errorTable) text(code protocol.ServerError, err error) string {
 	const most = 1000
 	t := err.Error()

@@ -22,7 +22,8 @@ import (
 func TestTransientTexts(t *testing.T) {
 	table := errorTable{errorCodes(), fatalWords()}
 	for _, err := range []error{
-		ownership.ErrNotOwner, metastore.ErrNoOwner, metastore.ErrUnreachable, lifecycle.ErrShuttingDown, errRequestPending, ownership.ErrMoved, refusal.ErrNotReady, refusal.ErrConsumerClosed,
+		ownership.ErrNotOwner, metastore.ErrNoOwner, metastore.ErrUnreachable, lifecycle.ErrShuttingDown, errRequestPending,
+		ownership.ErrMoved, refusal.ErrNotReady, refusal.ErrConsumerClosed,
 		ledger.ErrUnknown, ledger.ErrNoBookies, metadata.ErrBadVersion, context.DeadlineExceeded,
 		fmt.Errorf("persistent://a/b/ConsumerBusy-TopicNotFound: %w", refusal.ErrNotReady),
 	} {
@@ -38,8 +39,9 @@ func TestTransientTexts(t *testing.T) {
 	}
 	for err, want := range map[error]protocol.ServerError{
 		refusal.ErrProducerBusy: pulsarpb.ServerError_ProducerBusy, refusal.ErrConsumerBusy: pulsarpb.ServerError_ConsumerBusy,
-		refusal.ErrNoSubscription: pulsarpb.ServerError_SubscriptionNotFound, catalog.ErrNoSuchTopic: pulsarpb.ServerError_TopicNotFound,
-		naming.ErrBadTopicName: pulsarpb.ServerError_InvalidTopicName,
+		refusal.ErrNoSubscription: pulsarpb.ServerError_SubscriptionNotFound,
+		catalog.ErrNoSuchTopic:    pulsarpb.ServerError_TopicNotFound,
+		naming.ErrBadTopicName:    pulsarpb.ServerError_InvalidTopicName,
 	} {
 		if got := table.codeOf(fmt.Errorf("wrapped: %w", err)); got != want {
 			t.Errorf("%v is %v, want %v", err, got, want)

@@ -77,7 +77,8 @@ func New(o Options) *Frontend {
 // Attach opens the ports, and gives the broker the addresses at which it is known.
 func (s *Frontend) Attach(ctx context.Context, core *broker.Core) (err error) {
 	s.opts, s.log, s.life = core.Options, core.Options.Logger, core.Lifecycle
-	s.catalog, s.listeners, s.lookups, s.topics, s.ingress = core.Catalog, core.Owners.Listeners, core.Owners.Lookups, core.Topics, core.Ingress
+	s.catalog, s.listeners, s.lookups, s.topics, s.ingress = core.Catalog, core.Owners.Listeners, core.Owners.Lookups,
+		core.Topics, core.Ingress
 	s.metadata, s.transactions, s.peerClients = core.Metadata, core.Transactions, core.PeerClients
 	for _, l := range s.ingress.Group.Loops() {
 		st := &loopState{}
@@ -112,7 +113,9 @@ func (s *Frontend) Attach(ctx context.Context, core *broker.Core) (err error) {
 }
 
 // listen opens the ports of one scheme, and returns the address of the main one. That may be empty, or among binds.
-func (s *Frontend) listen(ctx context.Context, setting, main string, binds []BindAddress, config *tls.Config) (addr net.Addr, err error) {
+func (s *Frontend) listen(
+	ctx context.Context, setting, main string, binds []BindAddress, config *tls.Config,
+) (addr net.Addr, err error) {
 	if main != "" {
 		port := ingress.Port{Address: main, TLS: config, Protocol: s.newConn}
 		if i := slices.IndexFunc(binds, func(b BindAddress) bool { return b.Address == main }); i >= 0 {
@@ -126,7 +129,9 @@ func (s *Frontend) listen(ctx context.Context, setting, main string, binds []Bin
 		if b.Address == main {
 			continue
 		}
-		if _, err := s.ingress.Listen(ctx, ingress.Port{Address: b.Address, TLS: config, Listener: b.Listener, Protocol: s.newConn}); err != nil {
+		if _, err := s.ingress.Listen(ctx, ingress.Port{
+			Address: b.Address, TLS: config, Listener: b.Listener, Protocol: s.newConn,
+		}); err != nil {
 			return nil, fmt.Errorf("listen on %s (bindAddresses): %w", b.Address, err)
 		}
 	}

@@ -35,7 +35,9 @@ func between(t *testing.T, what string, got, want time.Duration) {
 // answers, however long it has nothing else to say.
 func TestKeepAliveByTheClock(t *testing.T) {
 	const keepAlive, handshake = 4 * time.Second, 6 * time.Second // twice the one and the other are less than peers wait
-	brokertest.OnStage(t, func(o *brokertest.Options) { o.KeepAliveInterval, o.Pulsar.HandshakeTimeout = keepAlive, handshake }, func(g *brokertest.Stage) {
+	brokertest.OnStage(t, func(o *brokertest.Options) {
+		o.KeepAliveInterval, o.Pulsar.HandshakeTimeout = keepAlive, handshake
+	}, func(g *brokertest.Stage) {
 		_ = g.Conn.Close()
 		ignore := func(*pulsarpb.BaseCommand) {}
 

@@ -103,7 +103,8 @@ func (o *outbox) Run() {
 		c.c.topicClosed(c.what, c.id)
 	}
 	clear(o.taken.closings)
-	if o.taken.closings = o.taken.closings[:0]; cap(o.taken.closings) > maxKept {
+	o.taken.closings = o.taken.closings[:0]
+	if cap(o.taken.closings) > maxKept {
 		o.taken.closings = nil
 	}
 }

@@ -40,7 +40,8 @@ func TestOddOrders(t *testing.T) {
 	}
 	p.Succeeds(closeProducer(5)) // ids that nobody has
 	p.Succeeds(closeConsumer(5))
-	if got := p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, *p.Id(), "")).GetError(); got != pulsarpb.ServerError_ServiceNotReady {
+	if got := p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, *p.Id(), "")).
+		GetError(); got != pulsarpb.ServerError_ServiceNotReady {
 		t.Errorf("producer without lookup: %v", got)
 	}
 	p.Flow(5, 10) // nobody's permits
@@ -259,7 +260,8 @@ func TestLostTopic(t *testing.T) {
 	if r.GetResponse() != pulsarpb.CommandLookupTopicResponse_Redirect || r.GetBrokerServiceUrl() != "pulsar://other:6650" {
 		t.Errorf("%v", r)
 	}
-	if got := p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, *p.Id(), "")).GetError(); got != pulsarpb.ServerError_ServiceNotReady {
+	got := p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, *p.Id(), "")).GetError()
+	if got != pulsarpb.ServerError_ServiceNotReady {
 		t.Errorf("%v", got)
 	}
 }
@@ -277,12 +279,17 @@ func TestMembersSettle(t *testing.T) {
 	asked := func(then func()) *pulsarpb.CommandLookupTopicResponse {
 		t.Helper()
 		b.Send(brokertest.LookupCommand(brokertest.Name(1), b.Id()))
-		brokertest.Eventually(t, "the lookup waits", func() bool { n, _ := brokertest.LoadOf(server.Ingress.LookupLimit.Occupancy()); return n == 1 })
+		brokertest.Eventually(t, "the lookup waits", func() bool {
+			n, _ := brokertest.LoadOf(server.Ingress.LookupLimit.Occupancy())
+			return n == 1
+		})
 		then()
 		return b.Expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE).LookupTopicResponse
 	}
 	r := asked(func() {
-		members.Set(ownership.Member{ID: "a", Incarnation: a.Self().Incarnation, Addresses: ownership.Addresses{ServiceURL: a.Self().ServiceURL}})
+		members.Set(ownership.Member{
+			ID: "a", Incarnation: a.Self().Incarnation, Addresses: ownership.Addresses{ServiceURL: a.Self().ServiceURL},
+		})
 	})
 	if r.GetResponse() != pulsarpb.CommandLookupTopicResponse_Redirect || r.GetBrokerServiceUrl() != a.Self().ServiceURL {
 		t.Errorf("%v", r)
@@ -300,8 +307,8 @@ func TestMembersSettle(t *testing.T) {
 	b.Publish(1, 0, "x")
 }
 
-// TestLookupsOfTheDeadSpareTheMetadata: a broker does not answer, and gossip has yet to find out. Whoever looks for its topics waits, and the
-// metadata hear of it only when the owner has changed.
+// TestLookupsOfTheDeadSpareTheMetadata: a broker does not answer, and gossip has yet to find out. Whoever looks for its topics
+// waits, and the metadata hear of it only when the owner has changed.
 func TestLookupsOfTheDeadSpareTheMetadata(t *testing.T) {
 	members := &brokertest.FixedMembers{}
 	brokertest.OnStage(t, func(o *brokertest.Options) { o.Members = members }, func(g *brokertest.Stage) {
@@ -317,7 +324,8 @@ func TestLookupsOfTheDeadSpareTheMetadata(t *testing.T) {
 			g.Cluster.Transact(txn)
 		}
 		members.Silent.Store(true)
-		members.Set(ownership.Member{ID: "a", Incarnation: "a", Addresses: ownership.Addresses{ServiceURL: "pulsar://a"}}, ownership.Member{ID: "b", Incarnation: "b", Addresses: ownership.Addresses{ServiceURL: "pulsar://b"}})
+		members.Set(ownership.Member{ID: "a", Incarnation: "a", Addresses: ownership.Addresses{ServiceURL: "pulsar://a"}},
+			ownership.Member{ID: "b", Incarnation: "b", Addresses: ownership.Addresses{ServiceURL: "pulsar://b"}})
 		own("a")
 		g.Expect(pulsarpb.BaseCommand_CLOSE_PRODUCER)
 		g.Send(brokertest.LookupCommand(brokertest.Name(1), g.Id()))

@@ -20,7 +20,9 @@ const (
 
 // A message goes in and comes out, on every kind of connection.
 func TestPublishAndConsume(t *testing.T) {
-	for backend, change := range map[string]func(*brokertest.Options){"default": func(*brokertest.Options) {}, "portable": brokertest.Portable} {
+	for backend, change := range map[string]func(*brokertest.Options){
+		"default": func(*brokertest.Options) {}, "portable": brokertest.Portable,
+	} {
 		t.Run(backend, func(t *testing.T) {
 			s, _ := brokertest.Start(t, change)
 			p := brokertest.Connect(t, s)

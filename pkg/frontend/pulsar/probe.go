@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// probe is a liveness check of a connection: a PING was sent, and a PONG answers it. Other bytes may be the last of a client that has
-// closed the connection, so they count only if it is still open at the deadline.
+// probe is a liveness check of a connection: a PING was sent, and a PONG answers it. Other bytes may be the last of a client that
+// has closed the connection, so they count only if it is still open at the deadline.
 type probe struct {
 	deadline time.Time
 	heard    bool

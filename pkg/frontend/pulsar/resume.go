@@ -55,7 +55,8 @@ func (s *sink) resumeIfWritable() {
 	for _, k := range round {
 		k.Executor().Post(executor.Func(k.Resume))
 	}
-	if w.resuming = len(round) < len(w.queue); w.resuming {
+	w.resuming = len(round) < len(w.queue)
+	if w.resuming {
 		round[len(round)-1].Executor().PostFunc(func() { s.c.Post(s.resumeMore) })
 	}
 	w.queue = slices.Delete(w.queue, 0, len(round))

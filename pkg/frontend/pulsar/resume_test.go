@@ -18,7 +18,9 @@ func TestAllWaitingConsumersAreResumed(t *testing.T) {
 		in, slow, other := brokertest.Connect(t, s), brokertest.Pipe(t, s), brokertest.Connect(t, s)
 		slow.Handshake()
 		subscribe := func(p *brokertest.Peer, topic int, id uint64) {
-			p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(topic), Name: fmt.Sprint(id), Id: id, Kind: pulsarpb.CommandSubscribe_Shared})
+			p.Subscribe(brokertest.Subscribing{
+				Topic: brokertest.Name(topic), Name: fmt.Sprint(id), Id: id, Kind: pulsarpb.CommandSubscribe_Shared,
+			})
 		}
 		for id := range uint64(consumers) {
 			subscribe(slow, 1, id)

@@ -47,7 +47,9 @@ func TestSeek(t *testing.T) {
 	latest := &pulsarpb.MessageIdData{LedgerId: proto.Uint64(math.MaxInt64), EntryId: proto.Uint64(math.MaxInt64)}
 	earliest := &pulsarpb.MessageIdData{LedgerId: proto.Uint64(math.MaxUint64), EntryId: proto.Uint64(math.MaxUint64)}
 	for _, transient := range []bool{false, true} {
-		sub := brokertest.Subscribing{Topic: brokertest.Name(1), Name: fmt.Sprint("s", transient), Id: 7, Latest: true, Transient: transient}
+		sub := brokertest.Subscribing{
+			Topic: brokertest.Name(1), Name: fmt.Sprint("s", transient), Id: 7, Latest: true, Transient: transient,
+		}
 		p.Subscribe(sub)
 		for _, x := range []struct {
 			to    *pulsarpb.MessageIdData

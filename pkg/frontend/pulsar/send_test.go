@@ -95,12 +95,14 @@ func TestLongNames(t *testing.T) {
 	p := brokertest.Connect(t, s)
 	p.Lookup(brokertest.Name(1))
 	long := strings.Repeat("n", serving.MaxClientName)
-	if got := p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, *p.Id(), long+"1")); got.GetError() != pulsarpb.ServerError_NotAllowedError || !strings.Contains(got.GetMessage(), "1001 bytes") {
+	if got := p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, *p.Id(),
+		long+"1")); got.GetError() != pulsarpb.ServerError_NotAllowedError || !strings.Contains(got.GetMessage(), "1001 bytes") {
 		t.Errorf("%v", got)
 	}
 	sub := brokertest.Subscribing{Topic: brokertest.Name(1), Name: "sub", Id: 1}.Command(p.Id())
 	sub.Subscribe.ConsumerName = proto.String(long + "1")
-	if got := p.Fails(sub); got.GetError() != pulsarpb.ServerError_NotAllowedError || !strings.Contains(got.GetMessage(), "1001 bytes") {
+	if got := p.Fails(sub); got.GetError() != pulsarpb.ServerError_NotAllowedError ||
+		!strings.Contains(got.GetMessage(), "1001 bytes") {
 		t.Errorf("%v", got)
 	}
 	if got := p.Producer(brokertest.Name(1), 1, long).GetProducerName(); got != long {
@@ -153,7 +155,8 @@ func TestBrokerEntryMetadata(t *testing.T) {
 				}
 			}
 		}
-		p.Write(sectionFrame(t, 1, append(entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{Index: 9, HasIndex: true}), sent[0]...)))
+		p.Write(sectionFrame(t, 1,
+			append(entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{Index: 9, HasIndex: true}), sent[0]...)))
 		p.Closed()
 	}
 }

@@ -36,7 +36,8 @@ func sample(by tracing.Sampler, topic string, s *entryformat.Section, m *entryfo
 		s.TraceContexts(m, func(c entryformat.TraceContext) bool {
 			var p tracing.Parent
 			if p.Parse(c.Parent) {
-				if hasParent = true; by.SamplesChild(&p) {
+				hasParent = true
+				if by.SamplesChild(&p) {
 					out = append(out, sampled{context: p.Context(c.State), index: c.Index})
 				}
 			}
@@ -46,7 +47,9 @@ func sample(by tracing.Sampler, topic string, s *entryformat.Section, m *entryfo
 	if hasParent || by.Ratio == 0 {
 		return out
 	}
-	e := tracing.Entry{Topic: topic, Producer: m.ProducerName, SequenceID: m.SequenceID, PublishTime: m.PublishTime, Checksum: s.Checksum}
+	e := tracing.Entry{
+		Topic: topic, Producer: m.ProducerName, SequenceID: m.SequenceID, PublishTime: m.PublishTime, Checksum: s.Checksum,
+	}
 	if ids, ok := by.SamplesRoot(&e); ok {
 		return []sampled{{context: ids, root: true, index: -1}}
 	}
@@ -164,11 +167,12 @@ func (c *conn) recordDelivery(k *consumer, d *delivery, messages []sampled) {
 			s.attributes(c, k.loaded, "deliver", attributes...))
 		if read != nil {
 			method, rpc := tracing.RPC(read.Method)
-			t.Child(span.SpanContext(), method, rpc, trace.WithSpanKind(trace.SpanKindClient), trace.WithTimestamp(began), trace.WithAttributes(
-				attribute.String("server.address", read.Address),
-				attribute.Int("geminga.read.entries", read.Entries),
-				attribute.Int("geminga.read.tries", read.Tries),
-			)).End(trace.WithTimestamp(read.Ended))
+			t.Child(span.SpanContext(), method, rpc, trace.WithSpanKind(trace.SpanKindClient), trace.WithTimestamp(began),
+				trace.WithAttributes(
+					attribute.String("server.address", read.Address),
+					attribute.Int("geminga.read.entries", read.Entries),
+					attribute.Int("geminga.read.tries", read.Tries),
+				)).End(trace.WithTimestamp(read.Ended))
 		}
 		span.End(ended)
 	}

@@ -22,12 +22,16 @@ import (
 // tracedEntry has a message for each of flags, which end its traceparent; "": it has none. As the Go client does, it repeats
 // the properties of the first message in the entry.
 func tracedEntry(compression pulsarpb.CompressionType, flags ...string) (entry []byte, st *loopState) {
-	meta := &pulsarpb.MessageMetadata{ProducerName: new("p"), SequenceId: proto.Uint64(1), PublishTime: proto.Uint64(1), Compression: &compression}
+	meta := &pulsarpb.MessageMetadata{
+		ProducerName: new("p"), SequenceId: proto.Uint64(1), PublishTime: proto.Uint64(1), Compression: &compression,
+	}
 	var body []byte
 	for i, f := range flags {
 		properties := []*pulsarpb.KeyValue{{Key: new("other"), Value: new("traceparent")}}
 		if f != "" {
-			properties = append(properties, &pulsarpb.KeyValue{Key: new("traceparent"), Value: new(fmt.Sprintf("00-%032x-%016x-%s", i+1, 1, f))})
+			properties = append(properties, &pulsarpb.KeyValue{
+				Key: new("traceparent"), Value: new(fmt.Sprintf("00-%032x-%016x-%s", i+1, 1, f)),
+			})
 		}
 		if i == 0 {
 			meta.Properties = properties
@@ -106,13 +110,19 @@ func TestAcknowledgedMessagesAreNotTracedAgain(t *testing.T) {
 func unsampled(flags ...string) func() {
 	entry, st := tracedEntry(0, flags...)
 	section, meta := st.section, st.meta
-	c := &conn{state: st, server: &Frontend{opts: &broker.Options{Tracer: &tracing.Tracer{Sampler: tracing.Sampler{ParentBased: true, Ratio: 1e-9}}}}}
+	c := &conn{
+		state: st, server: &Frontend{
+			opts: &broker.Options{Tracer: &tracing.Tracer{Sampler: tracing.Sampler{ParentBased: true, Ratio: 1e-9}}},
+		},
+	}
 	lt := &serving.Loaded{FullName: "persistent://public/default/t"}
 	p := &producer{Sender: ingress.Sender{Producer: &serving.Producer{Loaded: lt}}}
 	return func() {
 		st.section, st.meta = section, meta
 		c.tracePublish(p, &topic.Message{})
-		c.traceDelivery(&consumer{loaded: lt}, &delivery{Delivery: subscription.Delivery{Entry: ledger.Entry{Payload: ledger.Payload{Data: entry}}}})
+		c.traceDelivery(&consumer{loaded: lt}, &delivery{
+			Delivery: subscription.Delivery{Entry: ledger.Entry{Payload: ledger.Payload{Data: entry}}},
+		})
 	}
 }
 
@@ -125,7 +135,9 @@ func TestUnsampledMessagesAllocateNothing(t *testing.T) {
 }
 
 func BenchmarkUnsampled(b *testing.B) {
-	for name, flags := range map[string][]string{"traceparent": {"00"}, "batch of 100 with traceparents": slices.Repeat([]string{"00"}, 100)} {
+	for name, flags := range map[string][]string{
+		"traceparent": {"00"}, "batch of 100 with traceparents": slices.Repeat([]string{"00"}, 100),
+	} {
 		b.Run(name, func(b *testing.B) {
 			run := unsampled(flags...)
 			for b.Loop() {

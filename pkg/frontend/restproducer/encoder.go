@@ -36,7 +36,8 @@ func (h *Handler) encoderFor(ctx context.Context, topic naming.TopicName, r *req
 		return &encoder{base64: r.PayloadFormat == "base64"}, nil
 	case r.PayloadFormat == "latestSchema":
 	case r.PayloadFormat != "":
-		return nil, fmt.Errorf("%w: payloadFormat %.100q is none of text, base64 and latestSchema", gateway.ErrBadRequest, r.PayloadFormat)
+		return nil, fmt.Errorf("%w: payloadFormat %.100q is none of text, base64 and latestSchema",
+			gateway.ErrBadRequest, r.PayloadFormat)
 	case byVersion:
 		version = *r.SchemaVersion
 	default:
@@ -62,7 +63,10 @@ func (r *request) declaredSchema() (schema.Schema, error) {
 		return value, err
 	}
 	key, err := parseSchemaInfo("keySchema", r.KeySchema)
-	pair := schema.Schema{Type: schema.KeyValue, Data: schema.JoinKeyValue(key.Data, value.Data), Properties: map[string]string{"kv.encoding.type": "SEPARATED"}}
+	pair := schema.Schema{
+		Type: schema.KeyValue, Data: schema.JoinKeyValue(key.Data, value.Data),
+		Properties: map[string]string{"kv.encoding.type": "SEPARATED"},
+	}
 	for side, part := range map[string]schema.Schema{"key": key, "value": value} {
 		properties := []byte("{}")
 		if part.Properties != nil {
@@ -84,11 +88,13 @@ func parseSchemaInfo(field, text string) (s schema.Schema, err error) {
 	if err := json.Unmarshal([]byte(cmp.Or(text, `{"type":"STRING"}`)), &info); err != nil {
 		return s, fmt.Errorf(`%s must be a string that holds {"type":…,"schema":…,"properties":{…}}: %w`, field, err)
 	}
-	if s.Data, err = base64.StdEncoding.DecodeString(info.Schema); err != nil {
+	s.Data, err = base64.StdEncoding.DecodeString(info.Schema)
+	if err != nil {
 		s.Data = []byte(info.Schema)
 	}
 	s.Properties = info.Properties
-	if s.Type, err = schema.ParseType(info.Type); err != nil {
+	s.Type, err = schema.ParseType(info.Type)
+	if err != nil {
 		return s, fmt.Errorf("%s: %w", field, err)
 	}
 	return s, nil
@@ -99,14 +105,16 @@ func newEncoder(s schema.Schema) (e *encoder, err error) {
 		return &encoder{}, nil
 	}
 	e = &encoder{schema: &client.Schema{Type: pulsarpb.Schema_Type(s.Type), Data: s.Data, Properties: s.Properties}}
-	if e.whole, err = codecOf(s); err != nil || !e.whole.SeparatesKey() {
+	e.whole, err = codecOf(s)
+	if err != nil || !e.whole.SeparatesKey() {
 		return e, err
 	}
 	key, value, err := schema.SplitKeyValue(s)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", gateway.ErrBadRequest, err)
 	}
-	if e.key, err = codecOf(key); err == nil {
+	e.key, err = codecOf(key)
+	if err == nil {
 		e.value, err = codecOf(value)
 	}
 	return e, err
@@ -123,7 +131,8 @@ func codecOf(s schema.Schema) (*schemacodec.Codec, error) {
 // encode sets the key and the payload. A message with a key and the payload null is a tombstone.
 func (e *encoder) encode(m *message, out *client.Outgoing) (err error) {
 	codec := e.whole
-	if out.HasKey = m.Key != nil; out.HasKey {
+	out.HasKey = m.Key != nil
+	if out.HasKey {
 		out.Key = string(*m.Key)
 	}
 	if out.HasKey && e.key != nil {
@@ -139,14 +148,16 @@ func (e *encoder) encode(m *message, out *client.Outgoing) (err error) {
 	case m.Payload == nil:
 		out.NullValue = true
 	case e.base64:
-		if out.Payload, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(string(*m.Payload), "=")); err != nil {
+		out.Payload, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(string(*m.Payload), "="))
+		if err != nil {
 			return fmt.Errorf("its payload is not Base64: %w", err)
 		}
 	case codec == nil:
 		out.Payload = []byte(*m.Payload)
 	default:
 		encoded, err := codec.EncodeText([]byte(*m.Payload))
-		if out.Payload = encoded.Value; encoded.Key != nil {
+		out.Payload = encoded.Value
+		if encoded.Key != nil {
 			out.Key, out.HasKey, out.KeyBase64 = base64.StdEncoding.EncodeToString(encoded.Key), true, true
 		}
 		return err

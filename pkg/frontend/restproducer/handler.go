@@ -46,7 +46,8 @@ func New(g *gateway.Gateway, provider metric.MeterProvider) (*Handler, error) {
 	if provider == nil {
 		provider = noop.NewMeterProvider()
 	}
-	messages, err := provider.Meter("geminga/restproducer").Int64Counter("geminga.rest_producer.messages", metric.WithUnit("{message}"),
+	messages, err := provider.Meter("geminga/restproducer").Int64Counter("geminga.rest_producer.messages",
+		metric.WithUnit("{message}"),
 		metric.WithDescription("Messages of the REST producer: published or failed."))
 	if err != nil {
 		return nil, err
@@ -124,7 +125,8 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (*answer, error)
 
 func topicOf(path []string) (naming.TopicName, error) {
 	if len(path) != 4 && (len(path) != 6 || path[4] != "partitions") {
-		return naming.TopicName{}, fmt.Errorf("%w: use /topics/persistent/TENANT/NAMESPACE/TOPIC, perhaps followed by /partitions/N", gateway.ErrNoPath)
+		return naming.TopicName{}, fmt.Errorf("%w: use /topics/persistent/TENANT/NAMESPACE/TOPIC, perhaps followed by /partitions/N",
+			gateway.ErrNoPath)
 	}
 	topic, err := gateway.TopicOf(path)
 	if err != nil || len(path) == 4 {
@@ -137,7 +139,8 @@ func topicOf(path []string) (naming.TopicName, error) {
 	return topic.WithPartition(int(n)), nil
 }
 
-// takeName returns a producer's name that no request uses now. Names are used again, because deduplication remembers each for hours.
+// takeName returns a producer's name that no request uses now. Names are used again, because deduplication remembers each for
+// hours.
 func (h *Handler) takeName() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -175,7 +178,8 @@ func (h *Handler) publish(ctx context.Context, o client.ProducerOptions, message
 	closeErr := a.close(ctx, p)
 	failed := 0
 	for i := range a.Results {
-		if a.Results[i].SchemaVersion = a.SchemaVersion; a.Results[i].ErrorCode != 0 {
+		a.Results[i].SchemaVersion = a.SchemaVersion
+		if a.Results[i].ErrorCode != 0 {
 			failed++
 		}
 	}
@@ -199,7 +203,8 @@ func send(ctx context.Context, p *client.Producer, messages []*client.Outgoing) 
 	for i, m := range messages {
 		s.open.Add(1)
 		done := func(id client.MessageID, err error) {
-			if s.Results[i] = (result{MessageID: id.String()}); err != nil {
+			s.Results[i] = result{MessageID: id.String()}
+			if err != nil {
 				s.Results[i] = result{ErrorCode: publishFailed, ErrorMsg: err.Error()}
 			}
 			s.open.Done()

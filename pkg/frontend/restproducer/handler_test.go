@@ -34,7 +34,8 @@ func onStage(t *testing.T, f func(*stage)) {
 func (g *stage) ask(r *http.Request, want int) (a answer) {
 	g.Helper()
 	w := httptest.NewRecorder()
-	if g.handler.ServeHTTP(w, r); w.Code != want {
+	g.handler.ServeHTTP(w, r)
+	if w.Code != want {
 		g.Errorf("%s: %d instead of %d: %.300s", r.URL, w.Code, want, w.Body)
 	}
 	g.OK(json.Unmarshal(w.Body.Bytes(), &a))
@@ -94,7 +95,8 @@ func TestFormatsOfPayloads(t *testing.T) {
 func TestAPairByTheTopicsSchema(t *testing.T) {
 	onStage(t, func(g *stage) {
 		g.post("a", `{"keySchema":"{\"type\":\"INT8\"}","messages":[{"key":"1","payload":"a"}]}`, 200)
-		g.post("a", `{"payloadFormat":"latestSchema","messages":[{"key":"1","payload":"b"},{"payload":"{\"key\":1,\"value\":\"c\"}"}]}`, 200)
+		g.post("a", `{"payloadFormat":"latestSchema","messages":[{"key":"1","payload":"b"},{"payload":"{\"key\":1,\"value\":\"c\"}"}]}`,
+			200)
 		g.holds("a", "AQ===a@0 AQ===b@0 AQ===c@0")
 	})
 }
@@ -105,11 +107,17 @@ func TestRefusalsStoreNothing(t *testing.T) {
 			``: 400, `{}`: 400, `{"messages":{}}`: 400, `{"messages":[null]}`: 400, `{"messages":[{"payload":{}}]}`: 400,
 			`{"messages":[{"payload":"","eventTime":"noon"}]}`: 400, `{"messages":[{"payload":"","deliverAt":1e30}]}`: 400,
 			`{"producerName":"pulsar.repl.west-->east","messages":[{"payload":""}]}`: 400,
-			`{"messages":[{"payload":"","sequenceId":-1}]}`:                          400, `{"payloadFormat":"hex","messages":[{"payload":""}]}`: 400,
-			`{"payloadFormat":"base64","messages":[{"payload":"!"}]}`: 400, `{"payloadFormat":"text","schemaVersion":0,"messages":[{"payload":""}]}`: 400,
-			`{"valueSchema":"{\"type\":\"X\"}","messages":[{"payload":""}]}`:                      400,
-			`{"messages":[` + strings.Repeat(`{"payload":""},`, maxMessages) + `{"payload":""}]}`: 400,
-			strings.Repeat(" ", maxBody+1):                                                        413, `{"payloadFormat":"text","messages":[{"payload":"` + strings.Repeat("x", gatewaytest.MaxMessageSize+1) + `"},{"payload":""}]}`: 413,
+			`{"messages":[{"payload":"","sequenceId":-1}]}`:                          400,
+			`{"payloadFormat":"hex","messages":[{"payload":""}]}`:                    400,
+			`{"payloadFormat":"base64","messages":[{"payload":"!"}]}`:                400,
+			`{"payloadFormat":"text","schemaVersion":0,"messages":[{"payload":""}]}`: 400,
+			`{"valueSchema":"{\"type\":\"X\"}","messages":[{"payload":""}]}`:         400,
+			`{"messages":[` + strings.Repeat(`{"payload":""},`,
+				maxMessages) + `{"payload":""}]}`: 400,
+			strings.Repeat(" ",
+				maxBody+1): 413,
+			`{"payloadFormat":"text","messages":[{"payload":"` + strings.Repeat("x",
+				gatewaytest.MaxMessageSize+1) + `"},{"payload":""}]}`: 413,
 		} {
 			g.post("a", body, status)
 		}
@@ -135,7 +143,8 @@ func TestRefusalsStoreNothing(t *testing.T) {
 
 func TestNoMessageIsStoredAfterARefusedOne(t *testing.T) {
 	onStage(t, func(g *stage) {
-		a := g.post("a", `{"payloadFormat":"text","messages":[{"payload":"1"},{"payload":"`+strings.Repeat("x", gatewaytest.MaxMessageSize+1)+`"},{"payload":"3"}]}`, 200)
+		a := g.post("a", `{"payloadFormat":"text","messages":[{"payload":"1"},{"payload":"`+strings.Repeat("x",
+			gatewaytest.MaxMessageSize+1)+`"},{"payload":"3"}]}`, 200)
 		if r := a.Results; r[0].ErrorCode != 0 || r[1].ErrorCode != publishFailed || r[2].ErrorCode != publishFailed {
 			t.Error(r)
 		}

@@ -87,7 +87,8 @@ func (r *request) outgoing(e *encoder) (all []*client.Outgoing, _ error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: message %d: %w", gateway.ErrBadRequest, i, err)
 		}
-		if size += len(out.Payload) + len(out.Key); size > maxEncoded {
+		size += len(out.Payload) + len(out.Key)
+		if size > maxEncoded {
 			return nil, fmt.Errorf("%w: encoded, the messages of a request have at most %d bytes", client.ErrTooLarge, maxEncoded)
 		}
 		all = append(all, out)
@@ -110,7 +111,8 @@ func (m *message) outgoing(e *encoder) (_ *client.Outgoing, err error) {
 		}
 		out.EventTime = time.UnixMilli(millis)
 	}
-	if out.DeliverAt, err = gateway.DeliveryTime(m.DeliverAt, m.DeliverAfterMs); err != nil {
+	out.DeliverAt, err = gateway.DeliveryTime(m.DeliverAt, m.DeliverAfterMs)
+	if err != nil {
 		return nil, err
 	}
 	return out, e.encode(m, out)

@@ -38,7 +38,9 @@ func TestEveryTopicNeedsItsPermission(t *testing.T) {
 			{"narrow", "v3/consumer/s1?topics=a,parts", true}, {"narrow", "v3/consumer/s2?topics=a,b", false},
 			{"reader", "v3/consumer/s3?topicsPattern=.*", true}, {"narrow", "v3/consumer/s4?topicsPattern=a", false},
 			{"writer", "v3/consumer/s5?topicsPattern=a", true}, {"writer", "v3/consumer/denied?topicsPattern=a|b", false},
-			{"narrow", "v2/consumer/T/a/d1?deadLetterTopic=dead&" + deadLettered1, true}, {"narrow", "v2/consumer/T/a/d2?deadLetterTopic=b&" + deadLettered1, false},
+			{
+				"narrow", "v2/consumer/T/a/d1?deadLetterTopic=dead&" + deadLettered1, true,
+			}, {"narrow", "v2/consumer/T/a/d2?deadLetterTopic=b&" + deadLettered1, false},
 			{"narrow", "v2/consumer/T/a/d3?" + deadLettered1, false}, {"reader", "v3/consumer/d4?topicsPattern=a&" + deadLettered1, false},
 		} {
 			if _, status := g.dial(c.path, as(c.role)); status != map[bool]int{true: 101, false: 403}[c.allowed] {
@@ -76,7 +78,8 @@ func TestALaterMatchNeedsItsPermissionToo(t *testing.T) {
 func TestSocketsEndWithTheirPermissionOrToken(t *testing.T) {
 	onStage(t, Options{}, func(g *stage) {
 		for path, left := range map[string]string{
-			"v2/producer/T/a": "consume", "v2/consumer/T/a/s": "produce", "v2/reader/T/a": "produce", "v2/consumer/T/a/d?" + deadLettered1: "consume",
+			"v2/producer/T/a": "consume", "v2/consumer/T/a/s": "produce", "v2/reader/T/a": "produce",
+			"v2/consumer/T/a/d?" + deadLettered1: "consume",
 		} {
 			g.Grant("app", "", "produce", "consume")
 			k := g.open("app", path)
@@ -119,13 +122,18 @@ func TestCredentialsAndOrigins(t *testing.T) {
 		const foreign = "https://other.example"
 		try(attempt{status: 401}, attempt{query: "?token=forged-1234", status: 401}, attempt{offered: basic("root:wrong"), status: 401},
 			attempt{query: "?token=root&receiverQueueSize=x", status: 400},
-			attempt{origin: foreign, query: "?token=root", status: 101}, attempt{origin: foreign, offered: basic("root:secret"), status: 101},
+			attempt{origin: foreign, query: "?token=root", status: 101},
+			attempt{origin: foreign, offered: basic("root:secret"), status: 101},
 			attempt{origin: foreign, offered: "Bearer root", status: 101},
 			// A browser adds a password that it has kept to the requests of any page.
-			attempt{origin: foreign, header: basic("root:secret"), status: 403}, attempt{origin: foreign, header: basic("root:secret"), query: "?token=forged-1234", status: 401},
-			attempt{origin: "http://broker", header: basic("root:secret"), status: 101}, attempt{origin: "https://friend.example", header: basic("root:secret"), status: 101})
+			attempt{origin: foreign, header: basic("root:secret"), status: 403},
+			attempt{origin: foreign, header: basic("root:secret"), query: "?token=forged-1234", status: 401},
+			attempt{origin: "http://broker", header: basic("root:secret"), status: 101}, attempt{
+				origin: "https://friend.example", header: basic("root:secret"), status: 101,
+			})
 		synctest.Wait()
-		if log := g.Logged.String(); !strings.Contains(log, "status=401") || strings.Contains(log, "forged") || strings.Contains(log, "token=") {
+		if log := g.Logged.String(); !strings.Contains(log, "status=401") || strings.Contains(log, "forged") ||
+			strings.Contains(log, "token=") {
 			t.Error(log)
 		}
 		g.Gateway.Authenticator = nil // then every role is the empty one, which this broker denies after the origin is judged

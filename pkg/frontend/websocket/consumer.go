@@ -55,20 +55,25 @@ type consumer struct {
 func newReceiver(k *socket, subscription string, q *query) *consumer {
 	return &consumer{
 		socket: k, subscription: strings.Clone(subscription), details: q.flag("details", false),
-		crypto: choice(q, "cryptoFailureAction", cryptoConsume, map[string]cryptoAction{"CONSUME": cryptoConsume, "DISCARD": cryptoDiscard, "FAIL": cryptoFail}),
+		crypto: choice(q, "cryptoFailureAction", cryptoConsume, map[string]cryptoAction{
+			"CONSUME": cryptoConsume, "DISCARD": cryptoDiscard, "FAIL": cryptoFail,
+		}),
 		window: newWindow(min(max(1, q.count("receiverQueueSize", maxQueueSize)), maxQueueSize)),
 	}
 }
 
 // newConsumer takes the topics from the query if the path has none.
-func newConsumer(k *socket, topic *naming.TopicName, subscription string, q *query, metadata map[string]string) (*consumer, error) {
+func newConsumer(
+	k *socket, topic *naming.TopicName, subscription string, q *query, metadata map[string]string,
+) (*consumer, error) {
 	c := newReceiver(k, subscription, q)
 	o := client.ConsumerOptions{
 		Subscription: c.subscription, Name: q.text("consumerName"), Priority: int32(q.count("priorityLevel", 0)), Metadata: metadata,
 		Type:       pulsarpb.CommandSubscribe_SubType(choice(q, "subscriptionType", 0, pulsarpb.CommandSubscribe_SubType_value)),
 		NonDurable: choice(q, "subscriptionMode", false, map[string]bool{"Durable": false, "NonDurable": true}),
 		Earliest:   choice(q, "subscriptionInitialPosition", false, map[string]bool{"Latest": false, "Earliest": true}),
-		NoCreate:   !q.flag("createTopic", true), QueueSize: c.window.size, QueueBytes: queueBytes, Allow: c.allow, ConnectionGroup: consumerGroup,
+		NoCreate:   !q.flag("createTopic", true), QueueSize: c.window.size, QueueBytes: queueBytes, Allow: c.allow,
+		ConnectionGroup: consumerGroup,
 	}
 	if topic != nil {
 		c.topics = []naming.TopicName{*topic}
@@ -82,7 +87,8 @@ func newConsumer(k *socket, topic *naming.TopicName, subscription string, q *que
 	}
 	w := c.window
 	w.pull, w.nackDelay = q.flag("pullMode", false), q.millis("negativeAckRedeliveryDelay", time.Minute)
-	if w.ackTimeout = q.millis("ackTimeoutMillis", 0); w.ackTimeout > 0 && w.ackTimeout < time.Second {
+	w.ackTimeout = q.millis("ackTimeoutMillis", 0)
+	if w.ackTimeout > 0 && w.ackTimeout < time.Second {
 		q.fault("ackTimeoutMillis", "want 0, or at least 1000")
 	}
 	w.redeliver = func(ids []client.MessageID) { c.consumer.Redeliver(ids...) }
@@ -115,16 +121,20 @@ func newReader(k *socket, topic naming.TopicName, q *query, metadata map[string]
 	c := newReceiver(k, strings.TrimPrefix(roleOf(k.identity)+"-reader-"+rand.Text()[:12], "-"), q)
 	c.topics, c.window.anonymous = []naming.TopicName{topic}, true
 	o := client.ReaderOptions{
-		Topics: []string{topic.String()}, Subscription: c.subscription, Name: q.text("readerName"), Metadata: metadata, Inclusive: q.flag("inclusive", false),
-		NoCreate: !q.flag("createTopic", true), QueueSize: c.window.size, QueueBytes: queueBytes, Allow: c.allow, ConnectionGroup: consumerGroup,
+		Topics: []string{topic.String()}, Subscription: c.subscription, Name: q.text("readerName"), Metadata: metadata,
+		Inclusive: q.flag("inclusive", false),
+		NoCreate:  !q.flag("createTopic", true), QueueSize: c.window.size, QueueBytes: queueBytes, Allow: c.allow,
+		ConnectionGroup: consumerGroup,
 	}
 	if q.values.Has("startTime") {
 		o.StartTime = time.UnixMilli(max(1, q.number("startTime", 0, 0, math.MaxInt64>>13)))
 	}
 	start := cmp.Or(q.text("messageId"), "latest")
 	var err error
-	if o.Start, err = client.ParseMessageID(start); err != nil {
-		if o.Start, err = parseID(strings.ReplaceAll(start, " ", "+")); err != nil { // a plus that was not escaped
+	o.Start, err = client.ParseMessageID(start)
+	if err != nil {
+		o.Start, err = parseID(strings.ReplaceAll(start, " ", "+"))
+		if err != nil { // a plus that was not escaped
 			q.fault("messageId", "want earliest, latest, the messageId of a frame, or ledger:entry")
 		}
 	}

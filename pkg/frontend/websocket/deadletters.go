@@ -28,10 +28,13 @@ type deadLetters struct {
 
 // parseDeadLetters returns nil also for the types of subscription whose brokers count no redeliveries.
 func parseDeadLetters(c *consumer, q *query, o *client.ConsumerOptions) *deadLetters {
-	d := &deadLetters{consumer: c, most: q.count("maxRedeliverCount", 0), metadata: o.Metadata, producers: map[naming.TopicName]*client.Producer{}}
+	d := &deadLetters{
+		consumer: c, most: q.count("maxRedeliverCount", 0), metadata: o.Metadata, producers: map[naming.TopicName]*client.Producer{},
+	}
 	if q.values.Has("deadLetterTopic") {
 		name, err := naming.ParseTopicName(q.text("deadLetterTopic"))
-		if d.topic = &name; err != nil {
+		d.topic = &name
+		if err != nil {
 			q.fault("deadLetterTopic", err.Error())
 		}
 	}
@@ -84,14 +87,18 @@ func (d *deadLetters) send(m *client.Message) error {
 	topic := d.topicFor(source)
 	p := d.producers[topic]
 	if p == nil {
-		o := client.ProducerOptions{Topic: topic.String(), Lazy: true, Metadata: d.metadata, ConnectionGroup: gateway.ProducerGroup(topic)}
+		o := client.ProducerOptions{
+			Topic: topic.String(), Lazy: true, Metadata: d.metadata, ConnectionGroup: gateway.ProducerGroup(topic),
+		}
 		if p, err = k.server.gateway.Client.NewProducer(k.life, o); err != nil {
 			return err
 		}
 		d.producers[topic] = p
 	}
 	id := m.ID.String()
-	properties := map[string]string{"REAL_TOPIC": m.ID.Topic, "REAL_SUBSCRIPTION": d.consumer.subscription, "ORIGIN_MESSAGE_ID": id, "ORIGIN_MESSAGE_IDY_TIME": id}
+	properties := map[string]string{
+		"REAL_TOPIC": m.ID.Topic, "REAL_SUBSCRIPTION": d.consumer.subscription, "ORIGIN_MESSAGE_ID": id, "ORIGIN_MESSAGE_IDY_TIME": id,
+	}
 	maps.Copy(properties, m.Properties) // those of an earlier move stay
 	_, err = p.Send(k.life, &client.Outgoing{
 		Payload: m.Payload, NullValue: m.NullValue, Key: m.Key, HasKey: m.HasKey, KeyBase64: m.KeyBase64, OrderingKey: m.OrderingKey,

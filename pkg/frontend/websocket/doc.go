@@ -1,4 +1,5 @@
-// Package websocket serves Pulsar's WebSocket API: producers, consumers and readers that speak JSON. docs/reference/websocket.md has the frames.
+// Package websocket serves Pulsar's WebSocket API: producers, consumers and readers that speak JSON. docs/reference/websocket.md
+// has the frames.
 //
 //	server.go     paths, admission, and the look at all sockets each second: expiry, permissions, pings, silence
 //	socket.go     one WebSocket: a goroutine reads, and one writes
@@ -6,7 +7,8 @@
 //	producer.go   frames → client.Producer → receipts
 //	consumer.go   client.Consumer → frames; window.go says when the next may go, and what is due to come again
 //
-// The producer or consumer is made before the upgrade, so that a refusal is an HTTP status. Package gateway says whose rights it has.
+// The producer or consumer is made before the upgrade, so that a refusal is an HTTP status. Package gateway says whose rights it
+// has.
 //
 // In Pulsar, the ack timeout, the delay of a negative acknowledgement and dead letters are the work of the client library,
 // so they are done here.

@@ -54,7 +54,9 @@ type encryptionKey struct {
 }
 
 func frameOf(m *client.Message, detailed bool) *messageFrame {
-	f := &messageFrame{MessageID: m.ID.Bytes(), Properties: m.Properties, PublishTime: formatTime(m.PublishTime), RedeliveryCount: m.Redeliveries}
+	f := &messageFrame{
+		MessageID: m.ID.Bytes(), Properties: m.Properties, PublishTime: formatTime(m.PublishTime), RedeliveryCount: m.Redeliveries,
+	}
 	if f.Properties == nil {
 		f.Properties = map[string]string{}
 	}
@@ -68,7 +70,10 @@ func frameOf(m *client.Message, detailed bool) *messageFrame {
 		f.Encryption = encryptionOf(m.Encryption)
 	}
 	if detailed {
-		f.details = &details{Topic: m.ID.Topic, ID: m.ID.String(), ProducerName: m.Producer, SequenceID: m.SequenceID, KeyBase64: m.KeyBase64, NullValue: m.NullValue}
+		f.details = &details{
+			Topic: m.ID.Topic, ID: m.ID.String(), ProducerName: m.Producer, SequenceID: m.SequenceID, KeyBase64: m.KeyBase64,
+			NullValue: m.NullValue,
+		}
 		if m.SchemaVersion != client.NoSchema {
 			f.SchemaVersion = &m.SchemaVersion
 		}
@@ -81,7 +86,8 @@ func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05
 func encryptionOf(meta *pulsarpb.MessageMetadata) *encryption {
 	e := &encryption{
 		Keys: map[string]encryptionKey{}, Param: meta.EncryptionParam, Algorithm: meta.GetEncryptionAlgo(),
-		CompressionType: meta.GetCompression().String(), UncompressedSize: meta.GetUncompressedSize(), BatchSize: meta.NumMessagesInBatch,
+		CompressionType: meta.GetCompression().String(), UncompressedSize: meta.GetUncompressedSize(),
+		BatchSize: meta.NumMessagesInBatch,
 	}
 	for _, key := range meta.EncryptionKeys {
 		metadata := map[string]string{}

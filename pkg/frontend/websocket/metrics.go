@@ -44,7 +44,8 @@ func newMetrics(provider metric.MeterProvider) (*metrics, error) {
 	m.refusals, errs[2] = meter.Int64Counter("geminga.websocket.refusals", metric.WithUnit("{request}"),
 		metric.WithDescription("Requests for a WebSocket that were refused, by HTTP status."))
 	_, errs[3] = meter.Int64ObservableCounter("geminga.websocket.messages", metric.WithUnit("{message}"),
-		metric.WithDescription("Messages of WebSockets: published, failed, delivered, acknowledged, negatively_acknowledged or dead_lettered."),
+		metric.WithDescription(
+			"Messages of WebSockets: published, failed, delivered, acknowledged, negatively_acknowledged or dead_lettered."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			for e := range events {
 				o.Observe(m.messages[e].Load(), metric.WithAttributes(attribute.String("event", eventNames[e])))

@@ -51,7 +51,9 @@ func newProducer(k *socket, topic naming.TopicName, q *query, metadata map[strin
 	o := client.ProducerOptions{
 		Topic: topic.String(), Name: q.text("producerName"), Metadata: metadata, ConnectionGroup: gateway.ProducerGroup(topic),
 		SendTimeout: q.millis("sendTimeoutMillis", 30*time.Second), MaxPending: q.count("maxPendingMessages", 0),
-		Hash:            choice(q, "hashingScheme", nil, map[string]client.Hash{"JavaStringHash": client.JavaStringHash, "Murmur3_32Hash": client.Murmur3Hash}),
+		Hash: choice(q, "hashingScheme", nil, map[string]client.Hash{
+			"JavaStringHash": client.JavaStringHash, "Murmur3_32Hash": client.Murmur3Hash,
+		}),
 		SinglePartition: choice(q, "messageRoutingMode", true, map[string]bool{"SinglePartition": true, "RoundRobinPartition": false}),
 		Compression:     pulsarpb.CompressionType(choice(q, "compressionType", 0, pulsarpb.CompressionType_value)),
 	}
@@ -66,7 +68,8 @@ func newProducer(k *socket, topic naming.TopicName, q *query, metadata map[strin
 	}
 	if q.flag("batchingEnabled", false) {
 		o.BatchDelay = q.millis("batchingMaxPublishDelay", time.Millisecond)
-		if o.BatchMessages = q.count("batchingMaxMessages", 1000); o.BatchMessages == 0 {
+		o.BatchMessages = q.count("batchingMaxMessages", 1000)
+		if o.BatchMessages == 0 {
 			o.BatchMessages = math.MaxInt32
 		}
 	}
@@ -81,7 +84,9 @@ func (p *producer) needs() []authz.Request {
 }
 
 func (p *producer) open(ctx context.Context) (err error) {
-	p.producer, err = gateway.WhileBusy(ctx, busyFor, func() (*client.Producer, error) { return p.socket.server.gateway.Client.NewProducer(ctx, p.opts) })
+	p.producer, err = gateway.WhileBusy(ctx, busyFor, func() (*client.Producer, error) {
+		return p.socket.server.gateway.Client.NewProducer(ctx, p.opts)
+	})
 	return err
 }
 
@@ -146,14 +151,17 @@ func (in *publication) message() (_ *client.Outgoing, err error) {
 		return nil, errors.New("the message has no payload")
 	}
 	m := &client.Outgoing{Properties: gateway.Strings(in.Properties), ReplicateTo: in.ReplicationClusters}
-	if m.Payload, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(string(*in.Payload), "=")); err != nil {
+	m.Payload, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(string(*in.Payload), "="))
+	if err != nil {
 		return nil, fmt.Errorf("the payload is not Base64: %w", err)
 	}
-	if m.HasKey = in.Key != nil; m.HasKey {
+	m.HasKey = in.Key != nil
+	if m.HasKey {
 		m.Key = string(*in.Key)
 	}
 	if in.EventTime != nil {
-		if m.EventTime, err = parseTime(string(*in.EventTime)); err != nil {
+		m.EventTime, err = parseTime(string(*in.EventTime))
+		if err != nil {
 			return nil, fmt.Errorf("eventTime %.100q is not like 2018-11-26T14:22:59.84+01:00", *in.EventTime)
 		}
 	}

@@ -60,7 +60,8 @@ type Server struct {
 func New(g *gateway.Gateway, o Options) (_ *Server, err error) {
 	o.MaxTextFrameSize = cmp.Or(o.MaxTextFrameSize, 1<<20)
 	s := &Server{gateway: g, opts: o, sockets: map[*socket]struct{}{}, watched: make(chan struct{})}
-	if s.metrics, err = newMetrics(o.MeterProvider); err != nil {
+	s.metrics, err = newMetrics(o.MeterProvider)
+	if err != nil {
 		return nil, err
 	}
 	s.life, s.stop = context.WithCancel(context.Background())
@@ -111,7 +112,8 @@ func (s *Server) admit(r *http.Request) (*socket, error) {
 		return nil, err
 	}
 	k := &socket{server: s, identity: id, turn: make(chan struct{}, 1)}
-	if k.endpoint, err = k.parse(r); err != nil {
+	k.endpoint, err = k.parse(r)
+	if err != nil {
 		return nil, err
 	}
 	return k, k.authorize(r.Context(), k.endpoint.needs()...)
@@ -138,14 +140,16 @@ func (k *socket) parse(r *http.Request) (endpoint, error) {
 		return newConsumer(k, nil, path[2], q, metadata)
 	}
 	if len(path) < 6 || path[0] != "v2" || len(path) != map[string]int{"producer": 6, "reader": 6, "consumer": 7}[path[1]] {
-		return nil, fmt.Errorf("%w: use /ws/v2/producer/TOPIC, /ws/v2/consumer/TOPIC/SUBSCRIPTION, /ws/v2/reader/TOPIC or /ws/v3/consumer/SUBSCRIPTION, "+
-			"where TOPIC is like persistent/public/default/orders", gateway.ErrNoPath)
+		return nil, fmt.Errorf(
+			"%w: use /ws/v2/producer/TOPIC, /ws/v2/consumer/TOPIC/SUBSCRIPTION, /ws/v2/reader/TOPIC or /ws/v3/consumer/SUBSCRIPTION, "+
+				"where TOPIC is like persistent/public/default/orders", gateway.ErrNoPath)
 	}
 	topic, err := gateway.TopicOf(path[2:])
 	if err != nil {
 		return nil, err
 	}
-	switch k.kind = strings.Clone(path[1]); k.kind {
+	k.kind = strings.Clone(path[1])
+	switch k.kind {
 	case "producer":
 		return newProducer(k, topic, q, metadata)
 	case "reader":
@@ -186,10 +190,14 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, k *socket) erro
 	k.touch()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.sockets[k] = (struct{}{}); s.closed {
+	s.sockets[k] = struct{}{}
+	if s.closed {
 		k.end(errShutdown)
 	}
-	go func() { k.run(); s.leave(k) }()
+	go func() {
+		k.run()
+		s.leave(k)
+	}()
 	return nil
 }
 
@@ -200,7 +208,8 @@ func (s *Server) enter() error {
 	case s.closed:
 		return fmt.Errorf("%w: %w", gateway.ErrUnavailable, errShutdown)
 	case most > 0 && s.admitted >= most:
-		return fmt.Errorf("%w: this broker has %d sockets, as many as webSocketMaxConnections and its limit of open files allow", gateway.ErrUnavailable, most)
+		return fmt.Errorf("%w: this broker has %d sockets, as many as webSocketMaxConnections and its limit of open files allow",
+			gateway.ErrUnavailable, most)
 	}
 	s.admitted++
 	s.running.Add(1)

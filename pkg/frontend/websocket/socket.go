@@ -80,7 +80,10 @@ func (k *socket) run() {
 		k.transport.Close()
 	})
 	read := make(chan struct{})
-	go func() { k.end(k.readAll()); close(read) }()
+	go func() {
+		k.end(k.readAll())
+		close(read)
+	}()
 	k.end(k.endpoint.send())
 	k.endpoint.close(s.life)
 	cause := context.Cause(k.life)

@@ -105,8 +105,10 @@ func TestRefusals(t *testing.T) {
 			"": 404, "v2/producer/T/a/b": 404, "v2/consumer/T/a": 404, "v1/reader/T/a": 404, "v2/reader/other/public/default/a": 400,
 			"v2/reader/T/a?createTopic=false": 404, "v2/reader/T/a?startTime=noon": 400, "v2/producer/T/a?encryptionKeys=k": 400,
 			"v2/producer/T/a?producerName=pulsar.repl.west": 400,
-			"v2/consumer/T/a/s?ackTimeoutMillis=5":          400, "v2/consumer/T/a/s?deadLetterTopic=d": 400, "v2/consumer/T/a/s%2Ft?" + deadLettered1: 400,
-			"v3/consumer/s?topicsPattern=(": 400, "v3/consumer/s?topics=a,": 400, "v3/consumer/s?topics=a&topicsPattern=a": 400, "v3/consumer//?topics=a": 400,
+			"v2/consumer/T/a/s?ackTimeoutMillis=5":          400, "v2/consumer/T/a/s?deadLetterTopic=d": 400,
+			"v2/consumer/T/a/s%2Ft?" + deadLettered1: 400,
+			"v3/consumer/s?topicsPattern=(":          400, "v3/consumer/s?topics=a,": 400, "v3/consumer/s?topics=a&topicsPattern=a": 400,
+			"v3/consumer//?topics=a": 400,
 		} {
 			if _, status := g.dial(path, as("root")); status != want {
 				t.Errorf("%s: %d instead of %d", path, status, want)
@@ -114,7 +116,8 @@ func TestRefusals(t *testing.T) {
 		}
 		resp, err := g.http.Get("http://broker/ws/v2/reader/persistent/public/default/a?token=root")
 		g.OK(err)
-		if resp.Body.Close(); resp.StatusCode != http.StatusUpgradeRequired {
+		resp.Body.Close()
+		if resp.StatusCode != http.StatusUpgradeRequired {
 			t.Error(resp.Status)
 		}
 		for _, bad := range []string{`{}`, `[]`, `{"messageId":"!"}`, `{"type":"permit"}`, `{"type":"permit","permitMessages":-1}`} {
@@ -131,7 +134,8 @@ func TestRefusals(t *testing.T) {
 
 func TestRedeliveriesComeAtTheirTimes(t *testing.T) {
 	onStage(t, Options{}, func(g *stage) {
-		k := g.open("root", "v2/consumer/T/a/s?subscriptionType=Shared&ackTimeoutMillis=30000&negativeAckRedeliveryDelay=5000&maxRedeliverCount=2")
+		k := g.open("root",
+			"v2/consumer/T/a/s?subscriptionType=Shared&ackTimeoutMillis=30000&negativeAckRedeliveryDelay=5000&maxRedeliverCount=2")
 		dead := g.open("root", "v2/reader/T/a-s-DLQ")
 		g.send("a", "late", "refused", "done")
 		began := time.Now()
@@ -180,13 +184,16 @@ func TestDetailsAndStartsOfAReader(t *testing.T) {
 		g.send("a", "1")
 		time.Sleep(time.Second)
 		between := time.Now().UnixMilli()
-		g.Send(client.ProducerOptions{Topic: "a", Schema: &client.Schema{Type: pulsarpb.Schema_String}}, &client.Outgoing{Payload: []byte("2")})
+		g.Send(client.ProducerOptions{Topic: "a", Schema: &client.Schema{Type: pulsarpb.Schema_String}},
+			&client.Outgoing{Payload: []byte("2")})
 		plain, typed := first.wants("1"), first.wants("2")
-		if plain.SchemaVersion != nil || typed.SchemaVersion == nil || *typed.SchemaVersion != 0 || typed.Topic != "persistent://public/default/a" {
+		if plain.SchemaVersion != nil || typed.SchemaVersion == nil || *typed.SchemaVersion != 0 ||
+			typed.Topic != "persistent://public/default/a" {
 			t.Errorf("%+v %+v", plain, typed)
 		}
 		for query, want := range map[string]string{
-			"messageId=" + plain.ID: "2", "inclusive=true&messageId=" + plain.ID: "1", "messageId=" + plain.MessageID: "2", fmt.Sprint("startTime=", between): "2",
+			"messageId=" + plain.ID: "2", "inclusive=true&messageId=" + plain.ID: "1", "messageId=" + plain.MessageID: "2",
+			fmt.Sprint("startTime=", between): "2",
 		} {
 			g.open("root", "v2/reader/T/a?"+query).wants(want)
 		}
@@ -202,12 +209,16 @@ func TestEncryptedMessages(t *testing.T) {
 		p, err := g.Gateway.Client.NewProducer(g.Ctx, client.ProducerOptions{Topic: "a"})
 		g.OK(err)
 		g.OK(p.SendEntry(g.Ctx, &pulsarpb.MessageMetadata{
-			ProducerName: new("p"), SequenceId: new(uint64(0)), PublishTime: new(uint64(1)), Compression: pulsarpb.CompressionType_LZ4.Enum(),
-			NumMessagesInBatch: new(int32(2)), UncompressedSize: new(uint32(99)), EncryptionKeys: []*pulsarpb.EncryptionKeys{{Key: new("k"), Value: []byte("v")}},
+			ProducerName: new("p"), SequenceId: new(uint64(0)), PublishTime: new(uint64(1)),
+			Compression:        pulsarpb.CompressionType_LZ4.Enum(),
+			NumMessagesInBatch: new(int32(2)), UncompressedSize: new(uint32(99)), EncryptionKeys: []*pulsarpb.EncryptionKeys{
+				{Key: new("k"), Value: []byte("v")},
+			},
 		}, []byte("cipher"), func(client.MessageID, error) {}))
 		g.OK(p.Flush(g.Ctx))
 		g.send("a", "plain")
-		if e := sockets["CONSUME"].wants("cipher").EncryptionContext; e == nil || string(e.Keys["k"].KeyValue) != "v" || e.CompressionType != "LZ4" || *e.BatchSize != 2 {
+		e := sockets["CONSUME"].wants("cipher").EncryptionContext
+		if e == nil || string(e.Keys["k"].KeyValue) != "v" || e.CompressionType != "LZ4" || *e.BatchSize != 2 {
 			t.Errorf("%+v", e)
 		}
 		for action, backlog := range map[string]int64{"DISCARD": 1, "FAIL": 2} {
@@ -244,11 +255,13 @@ func TestTheWindowRemembersBoundedIDs(t *testing.T) {
 		n := int64(0)
 		for ; w.hasRoom() && n <= maxRemembered; n++ {
 			id := client.MessageID{Position: client.Position{Entry: n}}
-			if w.add(id); !pull {
+			w.add(id)
+			if !pull {
 				w.postpone(id, time.Hour)
 			}
 		}
-		if w.stop(); n != maxRemembered {
+		w.stop()
+		if n != maxRemembered {
 			t.Errorf("%d messages", n)
 		}
 	}

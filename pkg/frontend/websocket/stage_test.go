@@ -63,7 +63,10 @@ func (l *pipes) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *pipes) Close() error   { close(l.closed); return nil }
+func (l *pipes) Close() error {
+	close(l.closed)
+	return nil
+}
 func (l *pipes) Addr() net.Addr { return &net.TCPAddr{} }
 
 type peer struct {

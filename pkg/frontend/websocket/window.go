@@ -79,7 +79,8 @@ func (w *window) add(id client.MessageID) {
 		u.places++
 		w.used++
 	}
-	if u.due = (time.Time{}); w.ackTimeout > 0 {
+	u.due = time.Time{}
+	if w.ackTimeout > 0 {
 		w.schedule(u, w.ackTimeout)
 	}
 }
@@ -87,7 +88,8 @@ func (w *window) add(id client.MessageID) {
 func (w *window) remember(id client.MessageID) *unacked {
 	u := w.unacked[keyOf(id)]
 	if u == nil {
-		if u = (&unacked{id: id}); w.unacked == nil {
+		u = &unacked{id: id}
+		if w.unacked == nil {
 			w.unacked = map[messageKey]*unacked{}
 		}
 		w.unacked[keyOf(id)] = u
@@ -125,7 +127,8 @@ func (w *window) remove(id client.MessageID) (_ client.MessageID, known bool) {
 	if u == nil {
 		return id, false
 	}
-	if w.release(u); u.places == 0 {
+	w.release(u)
+	if u.places == 0 {
 		delete(w.unacked, keyOf(id))
 	}
 	return u.id, true
@@ -139,7 +142,8 @@ func (w *window) postpone(id client.MessageID, delay time.Duration) {
 		return
 	}
 	u := w.remember(id)
-	if w.release(u); u.places == 0 {
+	w.release(u)
+	if u.places == 0 {
 		w.schedule(u, delay)
 	}
 }
@@ -178,7 +182,8 @@ func (w *window) fire() {
 			next = u.due
 		}
 	}
-	if w.firesAt = (time.Time{}); !next.IsZero() {
+	w.firesAt = time.Time{}
+	if !next.IsZero() {
 		w.fireBy(next)
 	}
 	w.mu.Unlock()
@@ -191,7 +196,8 @@ func (w *window) fire() {
 func (w *window) stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.stopped = true; w.timer != nil {
+	w.stopped = true
+	if w.timer != nil {
 		w.timer.Stop()
 	}
 }

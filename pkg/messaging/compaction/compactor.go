@@ -45,13 +45,14 @@ func (c *Compactor) CompactedUpTo(p ledger.Position) { c.compactedUpTo = p }
 // KeepTombstonesAfter makes a tombstone after p stay as the latest message of its key. It must precede Keep.
 func (c *Compactor) KeepTombstonesAfter(p ledger.Position) { c.tombstonesAfter = p }
 
-// RemoveStoredBefore makes Keep remove the entries that the broker has stored before a time, in ms. Kafka's batches carry that time.
-// Of Pulsar's, which carry only their producer's, it removes those up to a position.
+// RemoveStoredBefore makes Keep remove the entries that the broker has stored before a time, in ms. Kafka's batches carry that
+// time. Of Pulsar's, which carry only their producer's, it removes those up to a position.
 func (c *Compactor) RemoveStoredBefore(millis int64, upTo ledger.Position) {
 	c.storedSince, c.expiredUpTo = millis, upTo
 }
 
-// RemoveOldest makes Keep remove the first entries of the earlier round's result, as long as they have at most so many bytes together.
+// RemoveOldest makes Keep remove the first entries of the earlier round's result, as long as they have at most so many bytes
+// together.
 func (c *Compactor) RemoveOldest(bytes int64) { c.excess = bytes }
 
 // expired takes each entry once, in order.
@@ -67,8 +68,8 @@ func (c *Compactor) digest(key []byte) digest {
 	return digest{maphash.Bytes(c.seeds[0], key), maphash.Bytes(c.seeds[1], key)}
 }
 
-// chunkDigest identifies the message that a chunk belongs to. Its uuid is not enough: that is the producer's name and a sequence id,
-// which restarts at 0 when the producer restarts.
+// chunkDigest identifies the message that a chunk belongs to. Its uuid is not enough: that is the producer's name and a sequence
+// id, which restarts at 0 when the producer restarts.
 func (c *Compactor) chunkDigest(m *entryformat.Metadata) digest {
 	return c.digest(fmt.Appendf(nil, "%q%q%d", m.UUID, m.PartitionKey, m.PublishTime))
 }
@@ -78,7 +79,8 @@ func (c *Compactor) chunkDigest(m *entryformat.Metadata) digest {
 func (c *Compactor) Note(at ledger.Position, payload []byte) bool {
 	e, isNew := parseMetadata(payload), c.compactedUpTo.Less(at)
 	if isNew {
-		if e.parseMessages(payload); c.latest.len > 0 && c.latest.len+len(e.messages) > c.maxKeys {
+		e.parseMessages(payload)
+		if c.latest.len > 0 && c.latest.len+len(e.messages) > c.maxKeys {
 			return false
 		}
 	}

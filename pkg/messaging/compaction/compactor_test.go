@@ -39,10 +39,14 @@ func TestWhatIsKept(t *testing.T) {
 		"uuid used again":     {false, []*meta{chunk("a", 0), chunk("a", 1), again("k", 2, 0), again("k", 2, 1)}, "[2 3]"},
 		"and unfinished":      {false, []*meta{chunk("a", 0), chunk("a", 1), {PartitionKey: key}, again("k", 2, 0)}, "[2 3]"},
 		"encrypted":           {false, []*meta{{PartitionKey: key}, {PartitionKey: key, EncryptionKeys: keys}}, "[1]"},
-		"encrypted tombstone": {false, []*meta{{PartitionKey: key}, {PartitionKey: key, EncryptionKeys: keys, UncompressedSize: new(uint32(0))}}, "[]"},
-		"encrypted batch":     {false, []*meta{{PartitionKey: key, EncryptionKeys: keys, NumMessagesInBatch: new(int32(2))}, {PartitionKey: key}}, "[0 1]"},
-		"marker":              {true, []*meta{{}, {MarkerType: new(int32(10))}}, "[0]"},
-		"foreign batch":       {false, []*meta{{NumMessagesInBatch: new(int32(2))}}, "[0]"},
+		"encrypted tombstone": {
+			false, []*meta{{PartitionKey: key}, {PartitionKey: key, EncryptionKeys: keys, UncompressedSize: new(uint32(0))}}, "[]",
+		},
+		"encrypted batch": {
+			false, []*meta{{PartitionKey: key, EncryptionKeys: keys, NumMessagesInBatch: new(int32(2))}, {PartitionKey: key}}, "[0 1]",
+		},
+		"marker":        {true, []*meta{{}, {MarkerType: new(int32(10))}}, "[0]"},
+		"foreign batch": {false, []*meta{{NumMessagesInBatch: new(int32(2))}}, "[0]"},
 	} {
 		compactor, payloads, kept := New(c.keyless, KeysPerRound), [][]byte{}, []int{}
 		for i, m := range c.entries {
@@ -67,7 +71,8 @@ func TestARoundFitsItsBudget(t *testing.T) {
 	for i := range uint64(KeysPerRound) {
 		table.set(digest{i, i}, messageID(i+1))
 	}
-	if size := len(table.slots) * int(unsafe.Sizeof(keySlot{})); size > 48<<20 || table.get(digest{7, 7}) != 8 || table.get(digest{1 << 30, 7}) != 0 {
+	size := len(table.slots) * int(unsafe.Sizeof(keySlot{}))
+	if size > 48<<20 || table.get(digest{7, 7}) != 8 || table.get(digest{1 << 30, 7}) != 0 {
 		t.Errorf("%d bytes, or wrong answers", size)
 	}
 }

@@ -4,8 +4,8 @@
 //	first pass:   Note   where the latest message of each key is
 //	second pass:  Keep   the entry as it is, a batch with fewer messages, or nothing
 //
-// The table of keys has a fixed size. When it is full the round ends there, and the next one goes on from its result. So a topic may
-// have any number of keys, and each further round costs one more copy of what is compacted so far.
+// The table of keys has a fixed size. When it is full the round ends there, and the next one goes on from its result. So a topic
+// may have any number of keys, and each further round costs one more copy of what is compacted so far.
 //
 // A message without a payload deletes its key; it is a tombstone, and stays only for subscriptions that have yet to see it.
 // Messages keep their ids: one removed from a batch leaves an empty slot,

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// sendsOutOfOrder reports a client that numbers a message before it queues it, so that a message of one goroutine can arrive after
-// one with a higher sequence id. The other clients keep the order, and their users count on a lower id being dropped.
+// sendsOutOfOrder reports a client that numbers a message before it queues it, so that a message of one goroutine can arrive
+// after one with a higher sequence id. The other clients keep the order, and their users count on a lower id being dropped.
 func sendsOutOfOrder(clientVersion string) bool {
 	return strings.HasPrefix(clientVersion, "Pulsar-Go") || strings.HasPrefix(clientVersion, "Pulsar Go")
 }

@@ -155,7 +155,8 @@ func (d *state) get(name string) *Producer {
 
 func (d *state) connect(name, clientVersion string) *Producer {
 	p := d.get(name)
-	if p.unordered = sendsOutOfOrder(clientVersion); !p.unordered {
+	p.unordered = sendsOutOfOrder(clientVersion)
+	if !p.unordered {
 		p.skipped.ranges = nil
 	}
 	p.connected++

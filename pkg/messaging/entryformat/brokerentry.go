@@ -9,7 +9,8 @@ import (
 // BrokerEntry is Pulsar's BrokerEntryMetadata, which the broker puts in front of a stored entry. Index is the number of
 // messages in the topic before the entry's last one. A field is encoded only if its Has flag is set.
 //
-// LatestTime and Kafka are fields of our own, which clients skip. No producer can send broker entry metadata, so none can forge them.
+// LatestTime and Kafka are fields of our own, which clients skip. No producer can send broker entry metadata, so none can forge
+// them.
 type BrokerEntry struct {
 	Timestamp    uint64 // ms
 	Index        uint64

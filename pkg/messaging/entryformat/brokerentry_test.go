@@ -43,7 +43,8 @@ func TestBrokerEntry(t *testing.T) {
 		if err := proto.Unmarshal(s.BrokerEntry, &m); err != nil {
 			t.Fatal(err)
 		}
-		if m.GetIndex() != e.Index || m.GetBrokerTimestamp() != e.Timestamp || (m.Index != nil) != e.HasIndex || (m.BrokerTimestamp != nil) != e.HasTimestamp {
+		if m.GetIndex() != e.Index || m.GetBrokerTimestamp() != e.Timestamp || (m.Index != nil) != e.HasIndex ||
+			(m.BrokerTimestamp != nil) != e.HasTimestamp {
 			t.Errorf("%v, expected %+v", &m, e)
 		}
 		for n := range len(front) {

@@ -14,8 +14,8 @@ func (s *Section) WholeChecksum(b []byte) uint32 {
 
 const minDerivedChecksum = 4 << 10
 
-// joinChecksums returns the CRC32C of two pieces from theirs. A CRC is a remainder of polynomials, and appending n bytes multiplies
-// the first piece by x^(8n).
+// joinChecksums returns the CRC32C of two pieces from theirs. A CRC is a remainder of polynomials, and appending n bytes
+// multiplies the first piece by x^(8n).
 func joinChecksums(first, second uint32, secondLen int) uint32 {
 	for k := 0; secondLen > 0; k, secondLen = k+1, secondLen>>1 {
 		if secondLen&1 != 0 {

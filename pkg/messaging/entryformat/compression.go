@@ -80,7 +80,8 @@ func Compress(kind pulsarpb.CompressionType, body []byte) ([]byte, error) {
 		err = cmp.Or(err, w.Close())
 		return out.Bytes(), err
 	case pulsarpb.CompressionType_ZSTD:
-		w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithLowerEncoderMem(true))
+		w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
+			zstd.WithLowerEncoderMem(true))
 		if err != nil {
 			return nil, err
 		}

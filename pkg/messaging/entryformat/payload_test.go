@@ -145,7 +145,8 @@ func FuzzMetadata(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var m Metadata
 		var p pulsarpb.MessageMetadata
-		if err := m.Parse(body); proto.Unmarshal(body, &p) == nil {
+		err := m.Parse(body)
+		if proto.Unmarshal(body, &p) == nil {
 			if err != nil {
 				t.Fatalf("Parse refuses: %v", err)
 			}

@@ -11,8 +11,8 @@ const (
 	MarkerAbort  = 21
 )
 
-// stampTag is the encoded tag of field 102 of the broker entry metadata. It comes first, or right after kafkaField. Its bytes tie the
-// entry to a transaction; package txnbuffer knows what they mean.
+// stampTag is the encoded tag of field 102 of the broker entry metadata. It comes first, or right after kafkaField. Its bytes tie
+// the entry to a transaction; package txnbuffer knows what they mean.
 const stampTag = "\xb2\x06"
 
 // StampOverhead is the most that a stamp adds to an entry besides its own bytes.

@@ -69,10 +69,12 @@ func TestExpiry(t *testing.T) {
 		s.Stored(Batch{Producer: id, Records: 1, Offset: id, Time: id})
 	}
 	s.Admit(Batch{Producer: 0, Sequence: 1, Records: 1})
-	if s.Expire(0); s.Len() != MaxProducers || s.producers[1] != nil {
+	s.Expire(0)
+	if s.Len() != MaxProducers || s.producers[1] != nil {
 		t.Errorf("%d producers, or the quietest is among them", s.Len())
 	}
-	if s.Expire(Expiry.Milliseconds() + MaxProducers - 1); s.Len() != 2 || s.producers[0] == nil {
+	s.Expire(Expiry.Milliseconds() + MaxProducers - 1)
+	if s.Len() != 2 || s.producers[0] == nil {
 		t.Errorf("%d producers, want the newest and the one in flight", s.Len())
 	}
 }

@@ -22,7 +22,11 @@ func sample() []kafkatest.Record {
 	return []kafkatest.Record{
 		{Offset: 40, Timestamp: 1000, Key: []byte("k"), Value: bytes.Repeat([]byte("value"), 20_000)},
 		{Offset: 41, Timestamp: 3000, Key: []byte{0xff, 0}, Value: []byte{}},
-		{Offset: 42, Timestamp: 900, Key: []byte{}, Headers: []kmsg.Header{{Key: "a", Value: []byte("1")}, {Key: "a", Value: []byte("é")}}},
+		{
+			Offset: 42, Timestamp: 900, Key: []byte{}, Headers: []kmsg.Header{
+				{Key: "a", Value: []byte("1")}, {Key: "a", Value: []byte("é")},
+			},
+		},
 		{Offset: 43, Timestamp: 2000, Value: []byte("no key")},
 	}
 }
@@ -48,7 +52,8 @@ func expectFetched(t *testing.T, entry []byte, offsets int32, want []kafkatest.R
 	fetched := AppendFetched([]byte("before"), entry)
 	b, got, err := kafkatest.Read(bytes.TrimPrefix(fetched, []byte("before")))
 	if err != nil || b.FirstOffset != 40 || b.LastOffsetDelta != offsets-1 || text(got) != text(want) {
-		t.Fatalf("%v, offset %d+%d, epoch %d:\n%.300s\nwant\n%.300s", err, b.FirstOffset, b.LastOffsetDelta, b.PartitionLeaderEpoch, text(got), text(want))
+		t.Fatalf("%v, offset %d+%d, epoch %d:\n%.300s\nwant\n%.300s", err, b.FirstOffset, b.LastOffsetDelta, b.PartitionLeaderEpoch,
+			text(got), text(want))
 	}
 	return b
 }
@@ -73,7 +78,9 @@ func TestCheck(t *testing.T) {
 		"control":       {changed(func(b *kmsg.RecordBatch) { b.Attributes = 0x20 }), ErrInvalid},
 		"base offset":   {changed(func(b *kmsg.RecordBatch) { b.FirstOffset = 1 }), ErrInvalid},
 		"count":         {changed(func(b *kmsg.RecordBatch) { b.Attributes, b.NumRecords = 1, 5 }), ErrInvalid},
-		"huge count":    {changed(func(b *kmsg.RecordBatch) { b.Attributes, b.NumRecords, b.LastOffsetDelta = 1, 1<<30, 1<<30-1 }), ErrInvalid},
+		"huge count": {
+			changed(func(b *kmsg.RecordBatch) { b.Attributes, b.NumRecords, b.LastOffsetDelta = 1, 1<<30, 1<<30-1 }), ErrInvalid,
+		},
 		"fewer records": {changed(func(b *kmsg.RecordBatch) { b.NumRecords, b.LastOffsetDelta = 5, 4 }), ErrInvalid},
 		"more records":  {changed(func(b *kmsg.RecordBatch) { b.NumRecords, b.LastOffsetDelta = 3, 2 }), ErrInvalid},
 		"no sequence":   {changed(func(b *kmsg.RecordBatch) { b.ProducerID, b.ProducerEpoch = 1, 0 }), ErrInvalid},
@@ -141,7 +148,10 @@ func pulsarMessages(t *testing.T, entry []byte) (meta *pulsarpb.MessageMetadata,
 }
 
 func TestEveryCodecToPulsarAndBack(t *testing.T) {
-	want := []string{`"k"/false 1000 100000 null=false`, `"/wA="/true 3000 0 null=false`, `""/false 900 0 null=true a="1" a="é"`, `none 2000 6 null=false`}
+	want := []string{
+		`"k"/false 1000 100000 null=false`, `"/wA="/true 3000 0 null=false`, `""/false 900 0 null=true a="1" a="é"`,
+		`none 2000 6 null=false`,
+	}
 	framed := kafkatest.Batch(sample(), func(b *kmsg.RecordBatch) { b.Records = xerial.Encode(nil, b.Records) })
 	framed[atAttributes+1] = byte(Snappy)
 	batches := [][]byte{kafkatest.Seal(framed)}
@@ -155,7 +165,8 @@ func TestEveryCodecToPulsarAndBack(t *testing.T) {
 			t.Error("the batch is not stored as it came")
 		}
 		meta, got := pulsarMessages(t, ToPulsar(entry))
-		if !slices.Equal(got, want) || meta.GetPartitionKey() != "k" || meta.GetNumMessagesInBatch() != 4 || meta.GetPublishTime() != 5000 {
+		if !slices.Equal(got, want) || meta.GetPartitionKey() != "k" || meta.GetNumMessagesInBatch() != 4 ||
+			meta.GetPublishTime() != 5000 {
 			t.Errorf("codec %d: %v %q", HeaderOf(batch).Codec, meta, got)
 		}
 		expectFetched(t, ToPulsar(entry), 4, sample())
@@ -177,7 +188,9 @@ func TestEveryCodecToPulsarAndBack(t *testing.T) {
 
 func pulsarEntry(meta *pulsarpb.MessageMetadata, body []byte) []byte {
 	meta.ProducerName, meta.SequenceId, meta.PublishTime = new("p"), new(uint64(0)), new(uint64(77))
-	prefix := entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{Index: uint64(39 + meta.GetNumMessagesInBatch()), HasIndex: true})
+	prefix := entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{
+		Index: uint64(39 + meta.GetNumMessagesInBatch()), HasIndex: true,
+	})
 	entry, _ := entryformat.AppendSection(prefix, meta, body)
 	return entry
 }
@@ -193,8 +206,16 @@ func TestSingleMessagesOfPulsar(t *testing.T) {
 	}{
 		{&meta{}, nil, record{Timestamp: 77, Value: []byte{}}},
 		{&meta{NullValue: new(true), PartitionKey: new("")}, nil, record{Timestamp: 77, Key: []byte{}}},
-		{&meta{PartitionKey: new("YQ=="), PartitionKeyB64Encoded: new(false)}, value, record{Timestamp: 77, Key: []byte("YQ=="), Value: value}},
-		{&meta{PartitionKey: new("YQ=="), PartitionKeyB64Encoded: new(true)}, value, record{Timestamp: 77, Key: []byte("a"), Value: value}},
+		{
+			&meta{
+				PartitionKey: new("YQ=="), PartitionKeyB64Encoded: new(false),
+			}, value, record{Timestamp: 77, Key: []byte("YQ=="), Value: value},
+		},
+		{
+			&meta{
+				PartitionKey: new("YQ=="), PartitionKeyB64Encoded: new(true),
+			}, value, record{Timestamp: 77, Key: []byte("a"), Value: value},
+		},
 		{&meta{OrderingKey: []byte("o"), EventTime: new(uint64(5))}, value, record{Timestamp: 5, Key: []byte("o"), Value: value}},
 		{
 			&meta{Properties: []*pulsarpb.KeyValue{{Key: new("a"), Value: new("")}}}, value,
@@ -277,7 +298,8 @@ func TestInflatingHasALimit(t *testing.T) {
 		batch, _ := Stored(entry)
 		converted := ToPulsar(entry)
 		meta, _ := pulsarMessages(t, converted)
-		if len(meta.Properties) != 1 || !strings.Contains(meta.Properties[0].GetValue(), "too large") || !bytes.HasSuffix(converted, batch) {
+		if len(meta.Properties) != 1 || !strings.Contains(meta.Properties[0].GetValue(), "too large") ||
+			!bytes.HasSuffix(converted, batch) {
 			t.Errorf("codec %d: %v", codec, meta)
 		}
 	}

@@ -40,8 +40,9 @@ type Checker struct{ inflater inflater }
 // maxKeptBuffer bounds the memory that a Checker keeps for the next batch.
 const maxKeptBuffer = 4 << 20
 
-// Check checks the header and all records. It returns ErrInflatesTooFar if it would have to inflate more than limit bytes. Compressing
-// takes much longer than inflating, so with a limit below MaxInflated it returns that error too instead of changing the codec.
+// Check checks the header and all records. It returns ErrInflatesTooFar if it would have to inflate more than limit bytes.
+// Compressing takes much longer than inflating, so with a limit below MaxInflated it returns that error too instead of changing
+// the codec.
 func (c *Checker) Check(batch []byte, rules Rules, limit int) (Checked, error) {
 	h, err := checkHeader(batch)
 	checked := Checked{Header: h}
@@ -93,8 +94,9 @@ func recompressed(batch, body []byte, codec Codec) ([]byte, error) {
 	return out, nil
 }
 
-// ToStore returns the batch to be stored for the one that was checked, and may change that in place. As in Kafka, its header then has
-// the largest timestamp of its records, and does not claim that the time is a broker's. replaced says that the result is other memory.
+// ToStore returns the batch to be stored for the one that was checked, and may change that in place. As in Kafka, its header then
+// has the largest timestamp of its records, and does not claim that the time is a broker's. replaced says that the result is
+// other memory.
 func (c *Checked) ToStore(batch []byte) (_ []byte, replaced bool) {
 	if c.replacement != nil {
 		batch = c.replacement

@@ -49,7 +49,9 @@ func TestTheCheckerRefusesWhatConsumersCouldNotRead(t *testing.T) {
 	}
 	for codec := range Zstd + 1 {
 		counted := func(n int32) []byte {
-			return kafkatest.Batch(ordinary(3), func(b *kmsg.RecordBatch) { b.Attributes, b.NumRecords, b.LastOffsetDelta = int16(codec), n, n-1 })
+			return kafkatest.Batch(ordinary(3), func(b *kmsg.RecordBatch) {
+				b.Attributes, b.NumRecords, b.LastOffsetDelta = int16(codec), n, n-1
+			})
 		}
 		good := counted(3)
 		for cut := 1; cut <= len(good)-headerSize; cut += 1 + cut/10 {
@@ -104,7 +106,8 @@ func TestTheCheckerInflatesNoMoreThanItMay(t *testing.T) {
 		batch := kafkatest.Batch(ordinary(1000), withCodec(codec))
 		for _, limit := range []int{0, inflateLittle, MaxInflated, inflateLittle} {
 			checked, err := checker.Check(batch, Rules{}, limit)
-			if tooFar := errors.Is(err, ErrInflatesTooFar); tooFar != (limit < MaxInflated) || !tooFar && (err != nil || checked.Inflated < 1e6) {
+			tooFar := errors.Is(err, ErrInflatesTooFar)
+			if tooFar != (limit < MaxInflated) || !tooFar && (err != nil || checked.Inflated < 1e6) {
 				t.Errorf("codec %d, limit %d: inflated %d, %v", codec, limit, checked.Inflated, err)
 			}
 		}
@@ -137,14 +140,17 @@ func TestTheCheckerAppliesATopicsRules(t *testing.T) {
 func TestAStoredBatchHasTheTopicsCodecAndItsTrueTime(t *testing.T) {
 	for from := range Zstd + 1 {
 		for to := range Zstd + 1 {
-			sent := kafkatest.Batch(ordinary(3), func(b *kmsg.RecordBatch) { b.Attributes, b.MaxTimestamp = int16(from)|appendTimeBit, 1000 })
+			sent := kafkatest.Batch(ordinary(3), func(b *kmsg.RecordBatch) {
+				b.Attributes, b.MaxTimestamp = int16(from)|appendTimeBit, 1000
+			})
 			checked, err := new(Checker).Check(sent, Rules{Recompresses: true, Codec: to}, MaxInflated)
 			if err != nil {
 				t.Fatal(err)
 			}
 			stored, _ := checked.ToStore(sent)
 			b, got, err := kafkatest.Read(stored)
-			if err != nil || b.Attributes != int16(to) || b.MaxTimestamp != 1002 || got[1].Timestamp != 1001 || !bytes.Equal(got[2].Value, ordinary(3)[2].Value) {
+			if err != nil || b.Attributes != int16(to) || b.MaxTimestamp != 1002 || got[1].Timestamp != 1001 ||
+				!bytes.Equal(got[2].Value, ordinary(3)[2].Value) {
 				t.Errorf("from codec %d to %d: attributes %d, largest timestamp %d, %v", from, to, b.Attributes, b.MaxTimestamp, err)
 			}
 		}

@@ -10,8 +10,8 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// Each chunk of a message of Pulsar's is an entry with an offset of its own. Kafka's consumers get the whole message at the offset of
-// its last chunk, and nothing at the others. If it is encrypted or too large, they get each chunk as it is.
+// Each chunk of a message of Pulsar's is an entry with an offset of its own. Kafka's consumers get the whole message at the
+// offset of its last chunk, and nothing at the others. If it is encrypted or too large, they get each chunk as it is.
 
 // maxChunks bounds the bookkeeping for one message. With MaxInflated it allows chunks as small as 1 KiB.
 const maxChunks = 1 << 16
@@ -63,8 +63,8 @@ func NewChunks(entry []byte) *Chunks {
 // Missing returns the number of chunks that have not been offered.
 func (c *Chunks) Missing() int { return c.missing }
 
-// Offer takes a copy of an entry's body if it is a missing chunk. The uuid alone does not tell: it has a sequence id, which begins
-// at 0 again when the producer restarts.
+// Offer takes a copy of an entry's body if it is a missing chunk. The uuid alone does not tell: it has a sequence id, which
+// begins at 0 again when the producer restarts.
 func (c *Chunks) Offer(entry []byte) {
 	var other chunk
 	if !other.parse(entry) {

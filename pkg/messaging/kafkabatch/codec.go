@@ -34,7 +34,8 @@ const MaxInflated = 64 << 20
 //nolint:gochecknoglobals // free memory belongs to the process
 var (
 	zstdEncoders = sync.Pool{New: func() any {
-		e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithLowerEncoderMem(true))
+		e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
+			zstd.WithLowerEncoderMem(true))
 		return e
 	}}
 	gzipWriters = sync.Pool{New: func() any {

@@ -56,7 +56,8 @@ func AppendEntry(dst, batch []byte, s Stamp) []byte {
 	return dst
 }
 
-// Detach makes a copy of a stored batch what a producer without an id would send, for another cluster. The records stay as they are.
+// Detach makes a copy of a stored batch what a producer without an id would send, for another cluster. The records stay as they
+// are.
 func Detach(batch []byte) {
 	binary.BigEndian.PutUint64(batch, 0)
 	if HeaderOf(batch).ProducerID < 0 {
@@ -95,7 +96,8 @@ func InfoOf(entry []byte) (Info, bool) {
 	var section entryformat.Section
 	var broker entryformat.BrokerEntry
 	var meta entryformat.Metadata
-	if section.Parse(entry) != nil || broker.Parse(section.BrokerEntry) != nil || !broker.HasIndex || meta.Parse(section.Metadata) != nil {
+	if section.Parse(entry) != nil || broker.Parse(section.BrokerEntry) != nil || !broker.HasIndex ||
+		meta.Parse(section.Metadata) != nil {
 		return Info{}, false
 	}
 	next := int64(broker.Index) + 1
@@ -110,8 +112,8 @@ func Offsets(entry []byte) (first, next int64, ok bool) {
 
 func millis(t uint64) int64 { return int64(min(t, math.MaxInt64)) }
 
-// AppendFetched appends the batch that one of Kafka's consumers gets for an entry. It appends nothing for an entry without offsets,
-// for a marker of Pulsar's, and for a chunk that is part of a later record.
+// AppendFetched appends the batch that one of Kafka's consumers gets for an entry. It appends nothing for an entry without
+// offsets, for a marker of Pulsar's, and for a chunk that is part of a later record.
 func AppendFetched(dst, entry []byte) []byte {
 	if batch, ok := Stored(entry); ok {
 		return append(dst, batch...)
@@ -122,7 +124,8 @@ func AppendFetched(dst, entry []byte) []byte {
 	return dst
 }
 
-// Filter returns one of Kafka's entries with only the records that keep accepts, compressed as they were. They keep their offsets.
+// Filter returns one of Kafka's entries with only the records that keep accepts, compressed as they were. They keep their
+// offsets.
 func Filter(entry []byte, keep func(Record) bool) ([]byte, error) {
 	batch, ok := Stored(entry)
 	if !ok {

@@ -158,8 +158,8 @@ func plainBody(meta *entryformat.Metadata, body []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// appendFromPulsar appends the batch for an entry that InfoOf can read, or nothing for a marker and for a chunk that is part of a later
-// record.
+// appendFromPulsar appends the batch for an entry that InfoOf can read, or nothing for a marker and for a chunk that is part of a
+// later record.
 func appendFromPulsar(dst, entry []byte, info Info) []byte {
 	var c chunk
 	if c.parse(entry) && c.meta.ChunkID < c.meta.Chunks-1 || c.meta.IsMarker {
@@ -174,8 +174,10 @@ func appendFromPulsar(dst, entry []byte, info Info) []byte {
 
 func newBatchBuilder(dst []byte, size int, info Info) batchBuilder {
 	return batchBuilder{
-		out:         append(slices.Grow(dst, headerSize+size), make([]byte, headerSize)...),
-		header:      Header{BaseOffset: info.First, LastOffsetDelta: int32(info.Next - info.First - 1), FirstTimestamp: -1, MaxTimestamp: -1},
+		out: append(slices.Grow(dst, headerSize+size), make([]byte, headerSize)...),
+		header: Header{
+			BaseOffset: info.First, LastOffsetDelta: int32(info.Next - info.First - 1), FirstTimestamp: -1, MaxTimestamp: -1,
+		},
 		publishTime: info.PublishTime,
 	}
 }
@@ -199,7 +201,8 @@ func appendConverted(dst []byte, section *entryformat.Section, meta *entryformat
 	}
 	if at := len(dst) + headerSize; meta.Compressed() && len(b.out)-at > recompressAbove {
 		b.header.Codec = Gzip
-		if b.out, err = appendDeflated(slices.Clone(b.out[:at]), Gzip, b.out[at:]); err != nil {
+		b.out, err = appendDeflated(slices.Clone(b.out[:at]), Gzip, b.out[at:])
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -207,8 +210,8 @@ func appendConverted(dst []byte, section *entryformat.Section, meta *entryformat
 	return b.out, nil
 }
 
-// appendUnconverted appends a batch whose only record is the entry's body. The record has the entry's last offset, so that a consumer
-// gets it from any of them.
+// appendUnconverted appends a batch whose only record is the entry's body. The record has the entry's last offset, so that a
+// consumer gets it from any of them.
 func appendUnconverted(dst []byte, section *entryformat.Section, info Info, reason error) []byte {
 	b := newBatchBuilder(dst, len(section.Metadata)+len(section.Body), info)
 	var m pulsarMessage

@@ -15,7 +15,8 @@ var (
 	ErrCodec     = errors.New("unknown compression codec")
 )
 
-// Where the fields of a batch begin. The length counts from the leader epoch on, the checksum covers the attributes and all after.
+// Where the fields of a batch begin. The length counts from the leader epoch on, the checksum covers the attributes and all
+// after.
 const (
 	atLength          = 8
 	atLeaderEpoch     = 12
@@ -80,8 +81,8 @@ func HeaderOf(batch []byte) Header {
 	}
 }
 
-// Check checks that there is exactly one sound batch. It does not look into compressed records, as a Checker does, and allocates only
-// for an error.
+// Check checks that there is exactly one sound batch. It does not look into compressed records, as a Checker does, and allocates
+// only for an error.
 func Check(batch []byte) (Header, error) {
 	h, err := checkHeader(batch)
 	if err == nil && h.Codec == None {

@@ -100,7 +100,8 @@ func (f *inflater) inflateLZ4(body []byte, limit int) error {
 	return f.readAll(f.lz4, limit)
 }
 
-// isOneLZ4Frame refuses what our decoder takes and Java's does not: linked blocks, the legacy format, further frames, a missing end.
+// isOneLZ4Frame refuses what our decoder takes and Java's does not: linked blocks, the legacy format, further frames, a missing
+// end.
 func isOneLZ4Frame(b []byte) bool {
 	const (
 		frameMagic       = "\x04\x22\x4d\x18"

@@ -14,11 +14,13 @@ type messageFields struct {
 //nolint:gochecknoglobals // never written
 var (
 	wholeFields   = messageFields{properties: 4, key: 6, eventTime: 12, keyBase64: 17, orderingKey: 18, nullValue: 25, nullKey: 30}
-	batchedFields = messageFields{properties: 1, key: 2, size: 3, compactedOut: 4, eventTime: 5, keyBase64: 6, orderingKey: 7, nullValue: 9, nullKey: 10}
+	batchedFields = messageFields{
+		properties: 1, key: 2, size: 3, compactedOut: 4, eventTime: 5, keyBase64: 6, orderingKey: 7, nullValue: 9, nullKey: 10,
+	}
 )
 
-// eachField calls visit with the value of each varint field and the content of each field of bytes, which is never nil. It reports
-// whether the message is well-formed.
+// eachField calls visit with the value of each varint field and the content of each field of bytes, which is never nil. It
+// reports whether the message is well-formed.
 func eachField(b []byte, visit func(field protowire.Number, value uint64, content []byte)) bool {
 	f := protoscan.Fields{Rest: b}
 	for ; f.Next(); f.Value, f.Raw = 0, nil {

@@ -30,8 +30,9 @@ func checkRecords(h *Header, body []byte) (recordFacts, error) {
 	return facts, err
 }
 
-// checkRecordsQuickly is a quick form of eachRecord's checks, for a batch whose records have consecutive offsets and small numbers.
-// It builds no Record, which would be a quarter of the work of a Produce. If it returns false, eachRecord decides and names the fault.
+// checkRecordsQuickly is a quick form of eachRecord's checks, for a batch whose records have consecutive offsets and small
+// numbers. It builds no Record, which would be a quarter of the work of a Produce. If it returns false, eachRecord decides and
+// names the fault.
 func checkRecordsQuickly(h *Header, body []byte) (recordFacts, bool) {
 	facts, at := noRecords(), 0
 	for i := range int(h.Records) {
@@ -55,7 +56,8 @@ func checkRecordsQuickly(h *Header, body []byte) (recordFacts, bool) {
 func shortNumber(b []byte, at int) (n, next int) {
 	for shift := 0; at < len(b) && shift < 21; shift += 7 {
 		n |= int(b[at]&0x7f) << shift
-		if at++; b[at-1] < 0x80 {
+		at++
+		if b[at-1] < 0x80 {
 			return n>>1 ^ -(n & 1), at
 		}
 	}

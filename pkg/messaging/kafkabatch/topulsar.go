@@ -20,8 +20,8 @@ import (
 // UnconvertedProperty marks a message whose payload is a whole record batch. Its value says why the batch was not converted.
 const UnconvertedProperty = "kafka.unconverted"
 
-// Base64Property has a JSON array with the names of the headers whose values are in Base64. Pulsar's properties are text, and some
-// of its clients fail on other bytes.
+// Base64Property has a JSON array with the names of the headers whose values are in Base64. Pulsar's properties are text, and
+// some of its clients fail on other bytes.
 const Base64Property = "kafka.base64"
 
 const (
@@ -45,7 +45,9 @@ func ToPulsar(entry []byte) []byte {
 		return entry
 	}
 	newMetadata := func() *pulsarpb.MessageMetadata {
-		return &pulsarpb.MessageMetadata{ProducerName: new(producerName), SequenceId: new(uint64(info.First)), PublishTime: new(uint64(info.PublishTime))}
+		return &pulsarpb.MessageMetadata{
+			ProducerName: new(producerName), SequenceId: new(uint64(info.First)), PublishTime: new(uint64(info.PublishTime)),
+		}
 	}
 	meta := newMetadata()
 	body, err := pulsarBatch(batch, meta)
@@ -54,7 +56,9 @@ func ToPulsar(entry []byte) []byte {
 		meta.Properties = []*pulsarpb.KeyValue{{Key: new(UnconvertedProperty), Value: new(err.Error())}}
 	}
 	meta.ReplicatedFrom = replicatedFrom(entry)
-	out := entryformat.AppendBrokerEntry(make([]byte, 0, len(body)+256), entryformat.BrokerEntry{Index: uint64(info.Next - 1), HasIndex: true})
+	out := entryformat.AppendBrokerEntry(make([]byte, 0, len(body)+256), entryformat.BrokerEntry{
+		Index: uint64(info.Next - 1), HasIndex: true,
+	})
 	out, _ = entryformat.AppendSection(out, meta, body) // fails only if a required field is missing
 	return out
 }
@@ -123,7 +127,8 @@ func appendMessage(dst []byte, r *Record, baseOffset int64) []byte {
 	dst = appendProperties(dst, r.headers)
 	if r.Key != nil {
 		key, isBase64 := PulsarKey(r.Key)
-		if dst = appendBytes(dst, f.key, key); isBase64 {
+		dst = appendBytes(dst, f.key, key)
+		if isBase64 {
 			dst = appendBytes(appendNumber(dst, f.keyBase64, 1), f.orderingKey, r.Key)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"geminga/pkg/sys/executor"
 )
 
-// Lag returns how many messages a group has yet to read. end is Env.EndOfMessages. The messages before released do not count, since a
-// TTL or a quota has given them up, although the group still gets those that are stored.
+// Lag returns how many messages a group has yet to read. end is Env.EndOfMessages. The messages before released do not count,
+// since a TTL or a quota has given them up, although the group still gets those that are stored.
 func (g Group) Lag(released, end int64) int64 {
 	if g.Offset == NoOffset {
 		return 0
@@ -64,7 +64,8 @@ func (s *Set) slowestOf(groups []Group) (slowest Backlog, ok bool) {
 	return slowest, ok
 }
 
-// LongestBacklog gives done the backlog that begins first, or false if no group has one or it cannot be found. done may run inline.
+// LongestBacklog gives done the backlog that begins first, or false if no group has one or it cannot be found. done may run
+// inline.
 func (s *Set) LongestBacklog(done func(Backlog, bool)) {
 	b, ok := s.slowestOf(s.groups())
 	if !ok {

@@ -17,8 +17,8 @@ const (
 	maxIncomplete = 1000
 )
 
-// ChunkedMessages are those that begin in one ledger and end in a later one, or may yet. Kafka's readers get such a message at the
-// offset of its last chunk, so one that is past the first chunk still needs that chunk's ledger.
+// ChunkedMessages are those that begin in one ledger and end in a later one, or may yet. Kafka's readers get such a message at
+// the offset of its last chunk, so one that is past the first chunk still needs that chunk's ledger.
 type ChunkedMessages struct {
 	incomplete []chunkedMessage
 	complete   []chunkedMessage // at most one for each First
@@ -36,7 +36,8 @@ func (c *ChunkedMessages) Stored(entry []byte, at ledger.Position) {
 	var section entryformat.Section
 	var meta entryformat.Metadata
 	var broker entryformat.BrokerEntry
-	if section.Parse(entry) != nil || meta.Parse(section.Metadata) != nil || meta.Chunks <= 1 || broker.Parse(section.BrokerEntry) != nil {
+	if section.Parse(entry) != nil || meta.Parse(section.Metadata) != nil || meta.Chunks <= 1 ||
+		broker.Parse(section.BrokerEntry) != nil {
 		return
 	}
 	hash := fnv.New64a()

@@ -51,7 +51,8 @@ func (f *fetcher) within(d time.Duration, now time.Time) bool {
 	return f.waiting || now.Sub(f.last) < d
 }
 
-// Begin notes that a connection has asked for the messages from an offset on. End must follow. who is called if the connection is new.
+// Begin notes that a connection has asked for the messages from an offset on. End must follow. who is called if the connection is
+// new.
 func (fs *Fetchers) Begin(c Connection, offset int64, who func() Client) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

@@ -22,7 +22,8 @@ type Claim struct {
 	Rules       Rules         `json:"rules,omitzero"`
 }
 
-// ClaimOf returns the zero Claim if the groups keep nothing. An offset beyond the end counts as none, because its consumer will be reset.
+// ClaimOf returns the zero Claim if the groups keep nothing. An offset beyond the end counts as none, because its consumer will
+// be reset.
 func ClaimOf(groups []Group, end int64, rules Rules) Claim {
 	if len(groups) == 0 || rules.Ignored {
 		return Claim{}

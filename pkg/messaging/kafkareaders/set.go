@@ -55,7 +55,8 @@ type Env struct {
 	EndOfMessages func() int64
 }
 
-// Set is the readers of one ownership of a topic. Its methods and their callbacks run on the topic's executor, unless they say otherwise.
+// Set is the readers of one ownership of a topic. Its methods and their callbacks run on the topic's executor, unless they say
+// otherwise.
 type Set struct {
 	env      Env
 	log      *offsetlog.Log // nil: not all entries have offsets

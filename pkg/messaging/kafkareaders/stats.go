@@ -81,8 +81,8 @@ func (fs *Fetchers) stats() (all []FetcherStats) {
 	return all
 }
 
-// assign gives each fetcher to a group. A Fetch names no group, so this goes by the client's id and host. If several groups have such
-// a member, it takes one that has no fetcher yet, and of those the one whose offset is nearest.
+// assign gives each fetcher to a group. A Fetch names no group, so this goes by the client's id and host. If several groups have
+// such a member, it takes one that has no fetcher yet, and of those the one whose offset is nearest.
 func (st *Stats) assign(fetchers []FetcherStats) {
 	byMember := map[Member][]*GroupStats{}
 	for i := range st.Groups {

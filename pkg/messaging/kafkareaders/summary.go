@@ -41,8 +41,8 @@ func (s *Set) Summary() Summary {
 	return summary
 }
 
-// TrimDue postpones the time at which the oldest ledger could be trimmed if there were no groups. It returns false if they keep that
-// ledger for as long as the Claim of the Summary holds.
+// TrimDue postpones the time at which the oldest ledger could be trimmed if there were no groups. It returns false if they keep
+// that ledger for as long as the Claim of the Summary holds.
 func (s *Set) TrimDue(due time.Time) (time.Time, bool) {
 	claim, end := s.last.claim, s.env.Managed.EndOfOldestLedger()
 	if !claim.Any {

@@ -22,7 +22,8 @@ type Holding[C any] struct {
 
 const keysInPage = 256
 
-// States holds the states of all hashes. C is the type of consumers, and Q that of a hash's waiting entries. Pages are allocated on first use and kept.
+// States holds the states of all hashes. C is the type of consumers, and Q that of a hash's waiting entries. Pages are allocated
+// on first use and kept.
 type States[C, Q any] struct {
 	pages [Hashes / keysInPage]*statePage[C, Q]
 	known [Hashes / keysInPage]int16 // states that are not zero, by page
@@ -75,7 +76,8 @@ func (t *States[C, Q]) Hold(h Hash, c *C) {
 func (t *States[C, Q]) Release(h Hash) (holder *C, q *Q) {
 	s := &t.pages[h/keysInPage].states[h%keysInPage]
 	invariant.Assert(s.Pending > 0, "release of a hash without pending entries")
-	if s.Pending--; s.Pending > 0 {
+	s.Pending--
+	if s.Pending > 0 {
 		return nil, nil
 	}
 	if s.Queue == nil {

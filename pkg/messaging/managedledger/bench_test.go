@@ -75,7 +75,8 @@ func (p *path) Completed(ops []managedledger.Op, _ ledger.Position) {
 func (p *path) Lost(err error) { panic(err) }
 
 func (p *path) finished(n int) {
-	if p.left -= n; p.left == 0 {
+	p.left -= n
+	if p.left == 0 {
 		p.done <- struct{}{}
 	}
 }

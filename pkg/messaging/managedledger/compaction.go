@@ -18,7 +18,8 @@ import (
 //
 //	BeginCompaction ──▶ put the list: compacting ──▶ Read, Append … ──▶ Commit: put the list, the old one is deleting ──▶ End
 //
-// Any goroutine may call its methods, one at a time. Each done runs on another goroutine, and never if the managed ledger ends first.
+// Any goroutine may call its methods, one at a time. Each done runs on another goroutine, and never if the managed ledger ends
+// first.
 type Compaction struct {
 	m        *ManagedLedger
 	log      sharedlog.Snapshot
@@ -78,8 +79,8 @@ func (c *Compaction) addToList(ref ledger.Ref, done func(error)) {
 // TombstonesNeeded gives done the position after which tombstones must stay: a durable cursor that reads compacted has not
 // passed them, and they were stored less than keep ago. A negative keep is no limit.
 //
-// Kafka's consumers have no cursors. If they use the topic, a tombstone also stays for keep after its first compaction: one of them
-// may have read the value just before that.
+// Kafka's consumers have no cursors. If they use the topic, a tombstone also stays for keep after its first compaction: one of
+// them may have read the value just before that.
 func (c *Compaction) TombstonesNeeded(keep time.Duration, done func(after ledger.Position)) {
 	c.post(func() {
 		m, slowest := c.m, ledger.Latest
@@ -94,7 +95,8 @@ func (c *Compaction) TombstonesNeeded(keep time.Duration, done func(after ledger
 		if keep >= 0 {
 			slowest = ledger.MaxPosition(slowest, m.StoredBy(time.Now().Add(-keep)))
 		}
-		if slowest = ledger.MaxPosition(slowest, m.First().Preceding()); m.OffsetsInUse() {
+		slowest = ledger.MaxPosition(slowest, m.First().Preceding())
+		if m.OffsetsInUse() {
 			slowest = ledger.MinPosition(slowest, m.list.info.Offsets.CompactedAgo(keep))
 		}
 		done(slowest)
@@ -118,7 +120,8 @@ func (c *Compaction) Read(skip int64, done func([]ledger.Entry, error)) {
 		}
 		skip += c.log.Rank(old.Horizon) - old.Entries
 	}
-	if max.Entries = int(min(int64(max.Entries), c.log.Rank(c.result.Horizon)-skip)); max.Entries <= 0 {
+	max.Entries = int(min(int64(max.Entries), c.log.Rank(c.result.Horizon)-skip))
+	if max.Entries <= 0 {
 		done(nil, nil)
 		return
 	}
@@ -163,7 +166,9 @@ func (c *Compaction) Append(kept []sharedlog.CompactedEntry, done func(error)) {
 		payloads[i].Data = kept[i].Encode()
 		r.Entries, r.Bytes, r.Last = r.Entries+1, r.Bytes+int64(len(payloads[i].Data)), kept[i].Position
 	}
-	c.m.env.Bookies.Append(r.Ref(), c.m.env.Epoch, first, payloads, &compactionAppend{last: ledger.EntryID(r.Entries - 1), done: done})
+	c.m.env.Bookies.Append(r.Ref(), c.m.env.Epoch, first, payloads, &compactionAppend{
+		last: ledger.EntryID(r.Entries - 1), done: done,
+	})
 }
 
 type compactionAppend struct {

@@ -45,8 +45,8 @@ func Remove(env Env, key string, done func(error)) {
 	d.post(d.load)
 }
 
-// topicDeletion removes a topic's keys in one transaction, which also creates a leftovers key that names their ledgers. So a group
-// that is down does not block the deletion, and no crash loses track of a ledger.
+// topicDeletion removes a topic's keys in one transaction, which also creates a leftovers key that names their ledgers. So a
+// group that is down does not block the deletion, and no crash loses track of a ledger.
 type topicDeletion struct {
 	env     Env
 	key     string
@@ -62,7 +62,8 @@ const deleteTries = 12
 func (d *topicDeletion) post(f func()) { d.env.Executor.PostFunc(f) }
 
 func (d *topicDeletion) retry(err error) {
-	if d.tries++; d.tries == deleteTries || errors.Is(err, ledger.ErrShutdown) {
+	d.tries++
+	if d.tries == deleteTries || errors.Is(err, ledger.ErrShutdown) {
 		d.done(fmt.Errorf("managedledger: delete %s: %w", d.key, err))
 		return
 	}

@@ -20,14 +20,19 @@ type Details struct {
 func (m *ManagedLedger) Details() Details {
 	m.assertCurrent()
 	s, key, current := m.shared.Snapshot(), &m.list.key, m.appender.current
-	d := Details{Record: versionedkey.Details{Version: key.Version, CreatedAt: m.list.info.CreatedAt, ModifiedAt: key.PutAt}, CurrentSince: current.created, Added: m.appender.stats.entries}
+	d := Details{
+		Record: versionedkey.Details{
+			Version: key.Version, CreatedAt: m.list.info.CreatedAt, ModifiedAt: key.PutAt,
+		}, CurrentSince: current.created, Added: m.appender.stats.entries,
+	}
 	closedAt := map[ledger.ID]int64{}
 	for _, l := range m.list.info.Ledgers {
 		closedAt[l.ID] = l.ClosedAt
 	}
 	for i, seg := range s.Segments {
 		d.Ledgers = append(d.Ledgers, ledgerlist.Ledger{
-			ID: seg.Ref.ID, Group: seg.Ref.Group, Entries: s.Size(i), Bytes: s.Bytes(i), Closed: seg.Ref != current.ref, ClosedAt: closedAt[seg.Ref.ID],
+			ID: seg.Ref.ID, Group: seg.Ref.Group, Entries: s.Size(i), Bytes: s.Bytes(i), Closed: seg.Ref != current.ref,
+			ClosedAt: closedAt[seg.Ref.ID],
 		})
 	}
 	return d

@@ -18,7 +18,8 @@
 //
 //   - Ops complete once, in the order of Add, at consecutive positions. A completed entry is on a quorum and stays readable
 //     under any later owner, until all durable cursors have passed its ledger and retention ends.
-//   - LastConfirmed never decreases. Cursors and compactions read nothing beyond the read limit, and nothing beyond it is trimmed.
+//   - LastConfirmed never decreases. Cursors and compactions read nothing beyond the read limit, and nothing beyond it is
+//     trimmed.
 //   - A stalled ledger group delays adds by LedgerStallTimeout, not by an election.
 //   - A deposed owner completes nothing that its successor does not see, and gets Lost.
 //

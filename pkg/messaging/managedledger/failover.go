@@ -86,7 +86,8 @@ func (a *appender) startFailover(why cause, err error) {
 	if r.resume == phasePreparing {
 		r.resume = phaseSteady
 	}
-	if r.emptyFailures++; w.lastConfirmed() != ledger.NoEntry {
+	r.emptyFailures++
+	if w.lastConfirmed() != ledger.NoEntry {
 		r.emptyFailures = 0
 	}
 	if r.emptyFailures < 2 {

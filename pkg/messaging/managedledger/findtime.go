@@ -81,7 +81,8 @@ func (f *timeSearch) read(first, last ledger.Position) {
 		if last.Less(e.Position) {
 			return false
 		}
-		if n++; n > spanEntries {
+		n++
+		if n > spanEntries {
 			f.m.times.addSpan(seen)
 			seen, n = timeSpan{}, 1
 		}
@@ -89,7 +90,8 @@ func (f *timeSearch) read(first, last ledger.Position) {
 		found = seen.latest >= f.Time
 		return !found && e.Position != last
 	}, func() {
-		if f.m.times.addSpan(seen); found {
+		f.m.times.addSpan(seen)
+		if found {
 			f.done(seen.last, nil)
 			return
 		}

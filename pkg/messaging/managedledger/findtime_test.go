@@ -42,7 +42,10 @@ func TestFindTime(t *testing.T) {
 				return int64(binary.BigEndian.Uint64(b))
 			}}
 			logtest.On(n.Exec, func() {
-				n.Ml.FindTime(q, func(p ledger.Position, err error) { logtest.MustBe(w.T, err, nil); found <- p })
+				n.Ml.FindTime(q, func(p ledger.Position, err error) {
+					logtest.MustBe(w.T, err, nil)
+					found <- p
+				})
 			})
 			want := n.Ml.Next(n.Ml.LastConfirmed())
 			if i := slices.IndexFunc(times, func(t int64) bool { return t >= at }); i >= 0 {
@@ -112,7 +115,8 @@ func TestRequestsOfARecovery(t *testing.T) {
 		}
 		logtest.On(n.Exec, n.Ml.EstimateSizes)
 		synctest.Wait()
-		if gets, reads = w.Cluster.Count(bookietest.Get)-gets, w.Cluster.Count(bookietest.Read)-reads; gets != 1 || reads != len(names)+1 {
+		gets, reads = w.Cluster.Count(bookietest.Get)-gets, w.Cluster.Count(bookietest.Read)-reads
+		if gets != 1 || reads != len(names)+1 {
 			w.T.Errorf("%d gets and %d reads", gets, reads)
 		}
 		logtest.Expect(w.T, "backlog", logtest.Texts(n.ReadAll(last)), "1 3 4")

@@ -56,7 +56,8 @@ func (l *ledgerList) refreshSoon() {
 		return
 	}
 	l.timer = l.env.after(refreshDelay, func() {
-		if l.timer = nil; *l.state == stateOpen {
+		l.timer = nil
+		if *l.state == stateOpen {
 			l.refresh()
 		}
 	})

@@ -14,8 +14,8 @@ import (
 	"geminga/pkg/testkit/logtest"
 )
 
-// TestDeletedWhileAnEarlierOwnerOpensACursor: its ledger does not answer, so it is still being opened when the next owner deletes the topic. Were
-// its record to come back, the next topic of this name would have a subscription that nobody has made.
+// TestDeletedWhileAnEarlierOwnerOpensACursor: its ledger does not answer, so it is still being opened when the next owner deletes
+// the topic. Were its record to come back, the next topic of this name would have a subscription that nobody has made.
 func TestDeletedWhileAnEarlierOwnerOpensACursor(t *testing.T) {
 	logtest.InWorld(t, func(w *logtest.World) {
 		topicToDelete(w).Kill()
@@ -40,8 +40,8 @@ func TestDeletedWhileAnEarlierOwnerOpensACursor(t *testing.T) {
 	})
 }
 
-// TestDeletedWhileAnEarlierOwnerOpens: an owner has put its new ledger into the list, and does not know it yet, when the next owner deletes
-// the topic. The earlier one may make the topic anew, but not with that ledger, which is deleted.
+// TestDeletedWhileAnEarlierOwnerOpens: an owner has put its new ledger into the list, and does not know it yet, when the next
+// owner deletes the topic. The earlier one may make the topic anew, but not with that ledger, which is deleted.
 func TestDeletedWhileAnEarlierOwnerOpens(t *testing.T) {
 	logtest.InWorld(t, func(w *logtest.World) {
 		topicToDelete(w).Kill()

@@ -178,8 +178,10 @@ type Stats struct {
 func (m *ManagedLedger) Stats() Stats {
 	s := m.shared.Snapshot()
 	st := Stats{
-		Ledgers: len(s.Segments), Entries: s.Total(), Bytes: m.appender.current.bytes, LastConfirmed: s.Last(), Current: m.appender.current.ref,
-		Pending: m.appender.pending.len(), Cursors: m.cursors.CountOpen(), Failovers: m.appender.roll.failovers, CreatedAt: m.list.info.CreatedAt,
+		Ledgers: len(s.Segments), Entries: s.Total(), Bytes: m.appender.current.bytes, LastConfirmed: s.Last(),
+		Current: m.appender.current.ref,
+		Pending: m.appender.pending.len(), Cursors: m.cursors.CountOpen(), Failovers: m.appender.roll.failovers,
+		CreatedAt: m.list.info.CreatedAt,
 		Compacted: m.Compacted(),
 	}
 	for _, seg := range s.Segments {

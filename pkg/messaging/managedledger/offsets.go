@@ -25,14 +25,15 @@ func (m *ManagedLedger) OffsetsInUse() bool { return m.list.info.OffsetsInUse() 
 func (m *ManagedLedger) UseOffsets(done func()) {
 	m.assertCurrent()
 	m.list.change(func(info *ledgerlist.Info) {
-		if info.Offsets.InUse = info.Format == ledgerlist.FormatTransactions; !info.Offsets.InUse {
+		info.Offsets.InUse = info.Format == ledgerlist.FormatTransactions
+		if !info.Offsets.InUse {
 			info.Format = ledgerlist.FormatOffsets
 		}
 	}, done)
 }
 
-// SetStart raises Offsets.Start and Offsets.StartLedger. Retention no longer keeps the ledgers before that one; cursors do. done is
-// as in UseOffsets.
+// SetStart raises Offsets.Start and Offsets.StartLedger. Retention no longer keeps the ledgers before that one; cursors do. done
+// is as in UseOffsets.
 func (m *ManagedLedger) SetStart(offset int64, in ledger.ID, done func()) {
 	m.assertCurrent()
 	m.list.change(func(info *ledgerlist.Info) {
@@ -52,8 +53,8 @@ func (m *ManagedLedger) NeedsNumbering() bool {
 	return !info.OffsetsInUse() && (info.Offsets.FirstLedger == 0 || info.HasEntriesBefore(info.Offsets.FirstLedger))
 }
 
-// BeginNumbering stores the offsets of the entries that have been counted. Nothing is trimmed until EndNumbering, which belongs to the
-// next opening. done is as in UseOffsets.
+// BeginNumbering stores the offsets of the entries that have been counted. Nothing is trimmed until EndNumbering, which belongs
+// to the next opening. done is as in UseOffsets.
 func (m *ManagedLedger) BeginNumbering(earlier []byte, done func()) {
 	m.assertCurrent()
 	if m.state != stateOpen {

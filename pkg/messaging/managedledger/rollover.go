@@ -129,7 +129,8 @@ func (a *appender) prepareNext() {
 	a.roll.attempts = 0
 	if n := len(a.list.info.Ledgers); n >= a.opts.MaxLedgers*3/4 {
 		a.env.Metrics.listNearlyFull()
-		a.log.Warn("the topic has many ledgers: from the limit on its current one grows without end", "ledgers", n, "limit", a.opts.MaxLedgers)
+		a.log.Warn("the topic has many ledgers: from the limit on its current one grows without end", "ledgers",
+			n, "limit", a.opts.MaxLedgers)
 	}
 	a.createLedger(0, func(ref ledger.Ref) {
 		generation := a.roll.generation

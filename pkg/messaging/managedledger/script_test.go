@@ -238,7 +238,8 @@ func (s *script) list() {
 		if l.Closed {
 			what = fmt.Sprintf("closed, %d entries, %d bytes", l.Entries, l.Bytes)
 		}
-		fmt.Fprintf(&s.out, "  ledger %d group %d %s; there: exists %t, last %d, closed %t\n", l.ID, l.Group, what, ok, st.Last, st.Closed)
+		fmt.Fprintf(&s.out, "  ledger %d group %d %s; there: exists %t, last %d, closed %t\n", l.ID, l.Group, what,
+			ok, st.Last, st.Closed)
 	}
 	for _, ref := range s.Cluster.Ledgers() {
 		if !named[ref.ID] {

@@ -195,7 +195,8 @@ func (s *sim) takeOver() {
 		err := n.Open()
 		if err == nil {
 			s.owner = n
-			if s.cursor, err = n.Cursor(cursor.Options{Name: "s", Durable: true, Initial: ledger.Earliest}); err == nil {
+			s.cursor, err = n.Cursor(cursor.Options{Name: "s", Durable: true, Initial: ledger.Earliest})
+			if err == nil {
 				return
 			}
 			s.old = append(s.old, n)

@@ -52,14 +52,16 @@ func (e *sizeEstimator) sample(seg sharedlog.Segment, from, bytes int64) {
 	const sampled = 16
 	quarter := min((seg.Entries+3)/4, seg.Entries-from)
 	n := min(max(quarter, sampled), seg.Entries-from) // one read may cover several quarters of a short ledger
-	e.env.Bookies.Read(seg.Ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: sampled, Bytes: 16 << 10}, func(entries []ledger.Entry, err error) {
-		size := sharedlog.PayloadBytes(entries)
-		ledger.ReleaseEntries(entries)
-		e.env.Executor.PostFunc(func() {
-			if e.sampling = err == nil && len(entries) > 0 && e.state.live(); e.sampling {
-				n := max(quarter, int64(len(entries)))
-				e.sample(seg, from+n, bytes+size*n/int64(len(entries)))
-			}
+	e.env.Bookies.Read(seg.Ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: sampled, Bytes: 16 << 10},
+		func(entries []ledger.Entry, err error) {
+			size := sharedlog.PayloadBytes(entries)
+			ledger.ReleaseEntries(entries)
+			e.env.Executor.PostFunc(func() {
+				e.sampling = err == nil && len(entries) > 0 && e.state.live()
+				if e.sampling {
+					n := max(quarter, int64(len(entries)))
+					e.sample(seg, from+n, bytes+size*n/int64(len(entries)))
+				}
+			})
 		})
-	})
 }

@@ -18,8 +18,8 @@ const (
 )
 
 // sizeIndex gives exact sizes to whatever deletes or admits by size. Each mark's value is the size of its ledger up to and
-// including its entry. Marks and the sizes of whole ledgers decide most questions; for the others it reads the entries between two
-// marks. A ledger that was open in a crash is read once from its last mark on. It runs on the topic's executor.
+// including its entry. Marks and the sizes of whole ledgers decide most questions; for the others it reads the entries between
+// two marks. A ledger that was open in a crash is read once from its last mark on. It runs on the topic's executor.
 type sizeIndex struct {
 	m *ManagedLedger
 
@@ -51,7 +51,8 @@ func (x *sizeIndex) add(newest ledgerlist.Mark) {
 		return
 	}
 	x.learn(newest)
-	if x.unsaved += newest.Value - marked; x.unsaved >= saveSizesAfter && x.m.state == stateOpen {
+	x.unsaved += newest.Value - marked
+	if x.unsaved >= saveSizesAfter && x.m.state == stateOpen {
 		x.unsaved = 0
 		x.m.list.refresh()
 	}
@@ -73,7 +74,9 @@ func (x *sizeIndex) learn(ks ...ledgerlist.Mark) {
 // marksOf returns the marks of segment i, with one before its first entry and one at its last.
 func (x *sizeIndex) marksOf(s sharedlog.Snapshot, i int) ledgerlist.Marks {
 	id := s.Segments[i].Ref.ID
-	start, end := ledgerlist.Mark{At: ledger.Position{Ledger: id, Entry: ledger.NoEntry}}, ledgerlist.Mark{At: s.LastOf(i), Value: s.ExactBytes(i)}
+	start, end := ledgerlist.Mark{
+		At: ledger.Position{Ledger: id, Entry: ledger.NoEntry},
+	}, ledgerlist.Mark{At: s.LastOf(i), Value: s.ExactBytes(i)}
 	return slices.Concat(ledgerlist.Marks{start}, x.marks[x.marks.Find(start.At):x.marks.Find(end.At)], ledgerlist.Marks{end})
 }
 
@@ -130,7 +133,8 @@ func (x *sizeIndex) cut(s sharedlog.Snapshot, bytes int64) (_ ledger.Position, m
 }
 
 func (x *sizeIndex) ask(q sizeQuestion) {
-	if x.queue = append(x.queue, q); len(x.queue) == 1 {
+	x.queue = append(x.queue, q)
+	if len(x.queue) == 1 {
 		x.answer(nil)
 	}
 }

@@ -84,7 +84,8 @@ func (x *timeIndex) addSpan(s timeSpan) {
 		return
 	}
 	x.timer = x.env.after(time.Duration(1+len(log.Segments)/100)*time.Second, func() { // a long list is put less often
-		if x.timer = nil; *x.state == stateOpen {
+		x.timer = nil
+		if *x.state == stateOpen {
 			x.save()
 		}
 	})
@@ -105,8 +106,11 @@ func (x *timeIndex) insert(s timeSpan, log sharedlog.Snapshot) {
 	x.unsaved += s.entries(log)
 	if i > 0 && log.Next(x.spans[i-1].last) == s.first && x.spans[i-1].entries(log) < spanEntries {
 		x.spans[i-1].join(&s)
-	} else if x.spans = slices.Insert(x.spans, i, s); len(x.spans) > maxSpans {
-		x.shorten(log)
+	} else {
+		x.spans = slices.Insert(x.spans, i, s)
+		if len(x.spans) > maxSpans {
+			x.shorten(log)
+		}
 	}
 }
 
@@ -120,7 +124,8 @@ func (x *timeIndex) shorten(log sharedlog.Snapshot) {
 		if touches {
 			cost = previous + n
 		}
-		if previous = n; cost < least && (touches || i < len(x.spans)-1) {
+		previous = n
+		if cost < least && (touches || i < len(x.spans)-1) {
 			best, least, joins = i, cost, touches
 		}
 	}
@@ -139,7 +144,9 @@ func (x *timeIndex) encode() (b []byte) {
 	x.unsaved = 0
 	executor.StopTimer(&x.timer)
 	for _, s := range x.spans {
-		for _, v := range [...]int64{int64(s.first.Ledger), int64(s.first.Entry), int64(s.last.Ledger), int64(s.last.Entry), s.earliest, s.latest, s.disorder} {
+		for _, v := range [...]int64{
+			int64(s.first.Ledger), int64(s.first.Entry), int64(s.last.Ledger), int64(s.last.Entry), s.earliest, s.latest, s.disorder,
+		} {
 			b = binary.AppendVarint(b, v)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 // Transactions returns what is stored, or nil if no transaction has used the log.
 func (m *ManagedLedger) Transactions() *ledgerlist.Transactions { return m.list.info.Transactions }
 
-// UseTransactions makes the builds that know no transactions refuse the list. From now on Keeper.Transactions must return a value.
-// done runs when that is stored, and never if the managed ledger ends first.
+// UseTransactions makes the builds that know no transactions refuse the list. From now on Keeper.Transactions must return a
+// value. done runs when that is stored, and never if the managed ledger ends first.
 func (m *ManagedLedger) UseTransactions(done func()) {
 	m.assertCurrent()
 	m.list.change(func(info *ledgerlist.Info) {
@@ -24,7 +24,8 @@ func (m *ManagedLedger) UseTransactions(done func()) {
 // Listener.Completed has returned.
 func (m *ManagedLedger) SetReadLimit(p ledger.Position) {
 	m.assertCurrent()
-	if was := m.shared.ReadLimit.Load(); p == ledger.Latest {
+	was := m.shared.ReadLimit.Load()
+	if p == ledger.Latest {
 		m.shared.ReadLimit.Store(nil)
 	} else if was == nil || *was != p {
 		m.shared.ReadLimit.Store(new(p))

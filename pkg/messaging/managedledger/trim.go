@@ -176,7 +176,8 @@ func (t *trimmer) firstNeeded(s sharedlog.Snapshot) (ledger.Position, bool) {
 	return from, ok
 }
 
-// firstUnread returns the first entry that a durable cursor, the next compaction or an open transaction needs, or false as firstNeeded does.
+// firstUnread returns the first entry that a durable cursor, the next compaction or an open transaction needs, or false as
+// firstNeeded does.
 func (t *trimmer) firstUnread(s sharedlog.Snapshot) (ledger.Position, bool) {
 	from := ledger.Latest
 	if c := t.shared.Compacted.Load(); c != nil {
@@ -200,7 +201,8 @@ func (t *trimmer) firstUnread(s sharedlog.Snapshot) (ledger.Position, bool) {
 
 // retained reports that retention keeps the ledger whose last entry is end. newerBytes is the size of the ledgers after it.
 func (t *trimmer) retained(end ledger.Position, newerBytes int64) bool {
-	if limit := t.opts.RetentionBytes; limit >= 0 && newerBytes >= limit || end.Ledger < t.truncateBefore || t.opts.RetentionTime == 0 {
+	limit := t.opts.RetentionBytes
+	if limit >= 0 && newerBytes >= limit || end.Ledger < t.truncateBefore || t.opts.RetentionTime == 0 {
 		return false
 	}
 	return t.opts.RetentionTime < 0 || time.Since(t.arrivals.storedAt(end)) < t.opts.RetentionTime

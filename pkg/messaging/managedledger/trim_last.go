@@ -20,8 +20,8 @@ type Keeper struct {
 	Transactions func() *ledgerlist.Transactions
 	// Replication is stored with every put of the list, like Checkpoint. It may be nil.
 	Replication func() json.RawMessage
-	// Readers gives done the first entry that a reader without a cursor needs, on the topic's executor. It is asked before each trim.
-	// HasGroups reports that some of those readers store their positions. Both may be nil.
+	// Readers gives done the first entry that a reader without a cursor needs, on the topic's executor. It is asked before each
+	// trim. HasGroups reports that some of those readers store their positions. Both may be nil.
 	Readers   func(done func(first ledger.Position))
 	HasGroups func() bool
 }

@@ -69,7 +69,8 @@ func TestTrim(t *testing.T) {
 				t.Errorf("backlogs %d, %d, %d", a.Backlog(), b.Backlog(), reader.Backlog())
 			}
 		})
-		logtest.Expect(t, "reader", logtest.Positions(n.ReadAll(reader)), logtest.Positions(append(append([]logtest.Done{}, all[start:33]...), all[34:]...)))
+		logtest.Expect(t, "reader", logtest.Positions(n.ReadAll(reader)),
+			logtest.Positions(append(append([]logtest.Done{}, all[start:33]...), all[34:]...)))
 		n.Receive("seek", func(done func(error)) { a.Seek(all[3].Pos, done) })
 		logtest.Expect(t, "after a seek to what is gone", logtest.Positions(n.ReadAll(a)), logtest.Positions(all[start:]))
 		logtest.Expect(t, "everything", logtest.Positions(n.Everything()), logtest.Positions(all[start:]))
@@ -313,8 +314,8 @@ func TestSeekBackDuringAWrite(t *testing.T) {
 	})
 }
 
-// markedCursor has a topic with five messages and a cursor that has acknowledged up to one of them. The reference follows the ledger that was
-// written to last, which is the cursor's.
+// markedCursor has a topic with five messages and a cursor that has acknowledged up to one of them. The reference follows the
+// ledger that was written to last, which is the cursor's.
 func markedCursor(w *logtest.World, i int) (n *logtest.Node, c *cursor.Cursor, last *ledger.Ref) {
 	w.T.Helper()
 	n, last = w.Wired(1, managedledger.Options{}), &ledger.Ref{}
@@ -327,8 +328,8 @@ func markedCursor(w *logtest.World, i int) (n *logtest.Node, c *cursor.Cursor, l
 	return n, c, last
 }
 
-// TestCursorLedgersGoInTheEnd: a cursor leaves a group that has no quorum, then another is deleted whose ledger is in such a group.
-// What they had there goes when the group is back, however long that takes.
+// TestCursorLedgersGoInTheEnd: a cursor leaves a group that has no quorum, then another is deleted whose ledger is in such a
+// group. What they had there goes when the group is back, however long that takes.
 func TestCursorLedgersGoInTheEnd(t *testing.T) {
 	logtest.InWorld(t, func(w *logtest.World) {
 		n, c, ref := markedCursor(w, 0)
@@ -360,8 +361,8 @@ func TestCursorLedgersGoInTheEnd(t *testing.T) {
 	})
 }
 
-// TestCursorClosedWithoutItsGroup: a broker ends in order before the group that a cursor's ledger is in has deleted that. The next owner
-// finds the state, and what is left of the ledger.
+// TestCursorClosedWithoutItsGroup: a broker ends in order before the group that a cursor's ledger is in has deleted that. The
+// next owner finds the state, and what is left of the ledger.
 func TestCursorClosedWithoutItsGroup(t *testing.T) {
 	logtest.InWorld(t, func(w *logtest.World) {
 		n, c, ref := markedCursor(w, 2)

@@ -7,8 +7,8 @@ import (
 	"geminga/pkg/storage/ledger"
 )
 
-// View is a topic at one moment, for readers without a cursor: the compacted ledger, if there is one, followed by the log after its
-// horizon. Its entries are numbered from 0. It keeps nothing from being trimmed. Any goroutine may use it.
+// View is a topic at one moment, for readers without a cursor: the compacted ledger, if there is one, followed by the log after
+// its horizon. Its entries are numbered from 0. It keeps nothing from being trimmed. Any goroutine may use it.
 type View struct {
 	shared    *sharedlog.Log
 	log       sharedlog.Snapshot
@@ -24,7 +24,8 @@ type View struct {
 // Numberer knows the offsets of entries that were stored before the log had any.
 type Numberer interface {
 	Has(ledger.Position) bool
-	// Stamp releases entries of one ledger, of which Has knows the first. It gives done copies that carry their offsets, at least one.
+	// Stamp releases entries of one ledger, of which Has knows the first. It gives done copies that carry their offsets, at least
+	// one.
 	Stamp(entries []ledger.Entry, done func([]ledger.Entry, error))
 }
 
@@ -128,10 +129,11 @@ func (v *View) span(i int64, max ledger.Limits) entrycache.Span {
 	return entrycache.Span{Ledger: p.Ledger, First: p.Entry, Max: max}
 }
 
-// Fetch reads entries of one ledger from the bookies, from i on and at least one. done runs on another goroutine and releases them,
-// also after an error.
+// Fetch reads entries of one ledger from the bookies, from i on and at least one. done runs on another goroutine and releases
+// them, also after an error.
 func (v *View) Fetch(i int64, max ledger.Limits, done func([]ledger.Entry, error)) {
-	if numbers := v.numbers; v.numbered(i) {
+	numbers := v.numbers
+	if v.numbered(i) {
 		v.shared.Fetch(v.log, v.span(i, max), func(entries []ledger.Entry, err error) {
 			if err != nil {
 				done(entries, err)

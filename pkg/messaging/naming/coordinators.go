@@ -1,7 +1,7 @@
 package naming
 
-// CoordinatorsTopic is what Pulsar's clients ask for to find the transaction coordinators: one for each partition. No such topic is
-// stored.
+// CoordinatorsTopic is what Pulsar's clients ask for to find the transaction coordinators: one for each partition. No such topic
+// is stored.
 const CoordinatorsTopic = "persistent://pulsar/system/transaction_coordinator_assign"
 
 // IsOfCoordinators reports that a name is CoordinatorsTopic or one of its partitions.

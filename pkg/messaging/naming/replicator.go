@@ -11,7 +11,8 @@ const ChangeEventsTopic = "__change_events"
 // ReplicatorSubscription names the subscription that holds the backlog for another cluster.
 func ReplicatorSubscription(cluster string) string { return replicatorPrefix + cluster }
 
-// NameTaken is appended to a ReplicatorSubscription while consumers have one of that name, which older builds allowed. No cluster's name has it.
+// NameTaken is appended to a ReplicatorSubscription while consumers have one of that name, which older builds allowed. No
+// cluster's name has it.
 const NameTaken = "~"
 
 // ClusterOfSubscription is the reverse of ReplicatorSubscription.

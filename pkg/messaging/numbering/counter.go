@@ -80,8 +80,8 @@ func (m *mark) stamp(entry []byte) []byte {
 	return append(entryformat.AppendStamped(out, broker, stamp), entryformat.CutBrokerEntry(entry)...)
 }
 
-// KeepIndexes raises all offsets so that the next one is at least nextIndex, and follows the index of the last entry. The index that
-// Pulsar's clients see in messages is the offset from then on, and must not go back.
+// KeepIndexes raises all offsets so that the next one is at least nextIndex, and follows the index of the last entry. The index
+// that Pulsar's clients see in messages is the offset from then on, and must not go back.
 func (c *Counter) KeepIndexes(nextIndex int64) {
 	by := max(0, max(nextIndex, c.nextIndex)-c.end.offset)
 	c.start += by

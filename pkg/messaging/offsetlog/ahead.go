@@ -15,7 +15,8 @@ type AheadBudget struct {
 	used  atomic.Int64
 }
 
-// Ahead is a Read that was begun before its consumer asked, so that the bookies work while the consumer does. Nobody has to end it.
+// Ahead is a Read that was begun before its consumer asked, so that the bookies work while the consumer does. Nobody has to end
+// it.
 type Ahead struct {
 	log       *Log
 	offset    int64
@@ -56,7 +57,8 @@ func (a *Ahead) Take(offset int64, committed bool) (_ Fetched, ok bool) {
 	if a == nil || offset != a.offset || committed != a.committed {
 		return Fetched{}, false
 	}
-	if <-a.done; !a.expiry.Stop() {
+	<-a.done
+	if !a.expiry.Stop() {
 		return Fetched{}, false
 	}
 	f := a.end()

@@ -10,8 +10,8 @@ import (
 // maxChunkDistance is how many entries before its last chunk a message may begin.
 const maxChunkDistance = 1 << 20
 
-// joinChunks passes the entries from number i on to then. It ends them before the last chunk of a message, or if that comes first,
-// replaces it by the whole message.
+// joinChunks passes the entries from number i on to then. It ends them before the last chunk of a message, or if that comes
+// first, replaces it by the whole message.
 func (r *request) joinChunks(i int64, entries []ledger.Entry, then func([]ledger.Entry)) {
 	last := slices.IndexFunc(entries, func(e ledger.Entry) bool { return kafkabatch.IsLastChunk(e.Payload.Data) })
 	if last < 0 {

@@ -4,14 +4,15 @@
 //	  │ the compacted ledger, if there is one │ the log after its horizon    │ entries in flight
 //
 // Every entry carries the offset of its last message, so offsets need no index: a reader that goes on where it stopped has a
-// Position, and any other bisects the entries. The start is the first offset of the oldest entry, or where DeleteRecords has put it.
-// Compaction leaves gaps and does not move it. The end counts only entries that are on a quorum. The last stable
-// offset is where the oldest open transaction begins.
+// Position, and any other bisects the entries. The start is the first offset of the oldest entry, or where DeleteRecords has put
+// it. Compaction leaves gaps and does not move it. The end counts only entries that are on a quorum. The last stable offset is
+// where the oldest open transaction begins.
 //
-// That is the form of a topic with cleanup.policy=compact. On any other, readers get all that the log still has, and from the compacted
-// ledger only what lies before that.
+// That is the form of a topic with cleanup.policy=compact. On any other, readers get all that the log still has, and from the
+// compacted ledger only what lies before that.
 //
-// Every entry also carries the largest timestamp up to it. That ascends even if timestamps do not, so a search by time bisects too.
+// Every entry also carries the largest timestamp up to it. That ascends even if timestamps do not, so a search by time bisects
+// too.
 //
 // A request works on one managedledger.View. If what it reads is trimmed or compacted meanwhile, it begins again with a new one.
 // Callbacks run inline if the answer is at hand, and otherwise on the Log's executor, which is not the topic's.

@@ -40,7 +40,8 @@ func (f *Fetched) After(n int) Position {
 	if n > 0 {
 		last := &f.Entries[n-1]
 		_, h.offset, _ = kafkabatch.Offsets(last.Payload.Data)
-		if h.index += int64(n); !f.gap {
+		h.index += int64(n)
+		if !f.gap {
 			h.at = following(last.Position)
 		} else {
 			h.log = nil
@@ -61,14 +62,16 @@ func (l *Log) Start(done func(start int64, err error)) {
 	l.begin(func(r *request) { done(r.start, nil) }, func(err error) { done(0, err) })
 }
 
-// Read gives done the entries from a position on, up to about maxBytes and at least one. At the end of the log it gives none; it never
-// waits. The first entry may begin before the offset, or after it if compaction has removed that.
+// Read gives done the entries from a position on, up to about maxBytes and at least one. At the end of the log it gives none; it
+// never waits. The first entry may begin before the offset, or after it if compaction has removed that.
 //
-// With committed, the log ends at the last stable offset. Aborted entries are not left out. In place of the last chunk of a message
-// comes an entry with the whole message, unless a chunk is missing.
+// With committed, the log ends at the last stable offset. Aborted entries are not left out. In place of the last chunk of a
+// message comes an entry with the whole message, unless a chunk is missing.
 func (l *Log) Read(from Position, maxBytes int, committed bool, done func(Fetched, error)) {
 	l.begin(func(r *request) {
-		f := Fetched{Start: r.start, Stable: r.tail.Stable, End: r.tail.End, limit: r.tail.Limit(committed), from: hint{offset: from.Offset}}
+		f := Fetched{
+			Start: r.start, Stable: r.tail.Stable, End: r.tail.End, limit: r.tail.Limit(committed), from: hint{offset: from.Offset},
+		}
 		switch {
 		case from.Offset < f.Start || from.Offset > f.End:
 			done(f, ErrOutOfRange)
@@ -97,7 +100,8 @@ func (r *request) find(p Position, then func(i int64)) {
 			return
 		}
 	}
-	if oldest := r.log.oldest.Load(); c == nil && oldest != nil && oldest.offset == p.Offset && oldest.at == r.view.Position(r.first) {
+	oldest := r.log.oldest.Load()
+	if c == nil && oldest != nil && oldest.offset == p.Offset && oldest.at == r.view.Position(r.first) {
 		then(r.first)
 		return
 	}
@@ -116,7 +120,8 @@ func (r *request) fetch(f Fetched, i int64, maxBytes int, done func(Fetched, err
 			}
 		}
 		ledger.ReleaseEntries(entries[n:])
-		if f.Entries = entries[:n]; n == 0 { // compaction has removed the rest, and the consumer has to get to the end
+		f.Entries = entries[:n]
+		if n == 0 { // compaction has removed the rest, and the consumer has to get to the end
 			f.Entries, f.gap = []ledger.Entry{{Payload: ledger.Payload{Data: kafkabatch.GapEntry(f.limit)}}}, true
 		}
 		done(f, nil)
@@ -125,7 +130,8 @@ func (r *request) fetch(f Fetched, i int64, maxBytes int, done func(Fetched, err
 		finish(nil)
 		return
 	}
-	if f.from.log = r.log; r.view.InLog(i) {
+	f.from.log = r.log
+	if r.view.InLog(i) {
 		f.from.at = r.view.Position(i)
 	} else {
 		f.from.compacted, f.from.index = r.view.Compacted.ID, i

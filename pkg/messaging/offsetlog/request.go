@@ -160,8 +160,8 @@ func (r *request) probe(i int64, then func(kafkabatch.Info)) {
 	})
 }
 
-// bisect gives then the first entry from number low on that precedes is false for, or the view's length. precedes may look only at
-// Next and LatestTime.
+// bisect gives then the first entry from number low on that precedes is false for, or the view's length. precedes may look only
+// at Next and LatestTime.
 func (r *request) bisect(low int64, precedes func(kafkabatch.Info) bool, then func(i int64)) {
 	var narrow func(low, high int64)
 	narrow = func(low, high int64) {

@@ -68,8 +68,8 @@ func (p *Participant) Len() int { return len(p.joined) }
 // Has reports that a transaction has joined and not ended.
 func (p *Participant) Has(id txn.ID) bool { return p.joined[id] != nil }
 
-// Verify asks the coordinator. Then it calls done, or failed if the answer is not wanted any more or the participant closes; never
-// inline. After the answer Open, the topic's format allows transactions.
+// Verify asks the coordinator. Then it calls done, or failed if the answer is not wanted any more or the participant closes;
+// never inline. After the answer Open, the topic's format allows transactions.
 func (p *Participant) Verify(i *Inquiry) {
 	if p.inquiries == nil {
 		p.inquiries = map[*Inquiry]struct{}{}
@@ -174,7 +174,8 @@ func (p *Participant) overdueAnswered(id txn.ID, j *joinedTxn, a txn.Answer) {
 	case txn.Open:
 		j.Details = a.Details
 	case txn.Unknown:
-		p.env.Logger.Warn("transaction aborted, its coordinator does not know it", "transaction", id, "subscription", p.env.Subscription)
+		p.env.Logger.Warn("transaction aborted, its coordinator does not know it", "transaction",
+			id, "subscription", p.env.Subscription)
 		fallthrough
 	case txn.Committed, txn.Aborted, txn.Expired:
 		p.env.End(txn.End{ID: id, Commit: a.State == txn.Committed})

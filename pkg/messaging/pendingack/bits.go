@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Left says which messages of a batch an acknowledgement leaves out, as Pulsar's ack_set does: bit i of the little-endian words is
-// message i, and missing words are zeros. So an empty one stands for the whole entry. Values are immutable.
+// Left says which messages of a batch an acknowledgement leaves out, as Pulsar's ack_set does: bit i of the little-endian words
+// is message i, and missing words are zeros. So an empty one stands for the whole entry. Values are immutable.
 type Left []int64
 
 // trimmed returns l without trailing zero words.

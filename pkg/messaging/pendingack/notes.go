@@ -56,7 +56,8 @@ func Decode(notes []byte) (s State, _ error) {
 		kind, id := r.number(), txn.ID{Most: r.number(), Least: r.number()}
 		s.join(id)
 		for n := r.number(); n > 0 && !r.bad; n-- {
-			if a := r.ack(); kind == noteCumulative {
+			a := r.ack()
+			if kind == noteCumulative {
 				s.addCumulative(id, a)
 			} else {
 				s.add(id, a)
@@ -90,7 +91,8 @@ func (r *reader) number() uint64 {
 func (r *reader) ack() (a Ack) {
 	a.At = ledger.Position{Ledger: ledger.ID(r.number()), Entry: ledger.EntryID(r.number()) - 1}
 	words := r.number()
-	if r.bad = r.bad || words > uint64(len(r.b)/8); r.bad {
+	r.bad = r.bad || words > uint64(len(r.b)/8)
+	if r.bad {
 		return a
 	}
 	for range words {

@@ -200,7 +200,8 @@ func (s *State) Deliverable(p ledger.Position, unacked Left) (Left, bool) {
 func (s *State) End(id txn.ID) (note []byte) {
 	for _, p := range s.positions[id] {
 		s.weight -= 1 + len(s.ackOf(id, p).Left)
-		if s.entries[p] = slices.DeleteFunc(s.entries[p], func(c claim) bool { return c.id == id }); len(s.entries[p]) == 0 {
+		s.entries[p] = slices.DeleteFunc(s.entries[p], func(c claim) bool { return c.id == id })
+		if len(s.entries[p]) == 0 {
 			delete(s.entries, p)
 		}
 	}

@@ -99,7 +99,8 @@ func TestRandomOperationsWithACrashAfterEach(t *testing.T) {
 			if refused != errors.Is(err, ErrConflict) {
 				t.Fatalf("seed %d, step %d: %v, want a conflict: %t", seed, step, err, refused)
 			}
-			if stored = append(stored, note...); r.IntN(10) == 0 {
+			stored = append(stored, note...)
+			if r.IntN(10) == 0 {
 				stored = s.Encode()
 			}
 			m.check(t, &s)
@@ -155,7 +156,8 @@ func TestLimitsBoundWhatIsStored(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(appendAcks(appendAcks(nil, noteIndividual, txn.ID{Least: 1}, []Ack{ackOf(1, 2, 3)}), noteCumulative, txn.ID{Least: 2}, []Ack{{At: at(0)}}))
+	f.Add(appendAcks(appendAcks(nil, noteIndividual, txn.ID{Least: 1}, []Ack{ackOf(1, 2, 3)}), noteCumulative,
+		txn.ID{Least: 2}, []Ack{{At: at(0)}}))
 	f.Add([]byte{1, 0, 1, 1, 1, 1, 0xff, 0xff, 0xff, 0x7f})
 	f.Fuzz(func(t *testing.T, notes []byte) {
 		if s, err := Decode(notes); err == nil {

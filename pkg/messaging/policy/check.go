@@ -104,8 +104,10 @@ func (p *Policies) CheckQuotasFit() (err error) {
 	for _, q := range p.BacklogQuotas {
 		if r != nil && q != nil {
 			err = cmp.Or(err,
-				refuseIf(r.MB > 0 && q.Bytes >= r.Bytes(), ErrOutOfRange, "retention (%d MiB) must exceed the backlog quota (%d bytes)", r.MB, q.Bytes),
-				refuseIf(r.Minutes > 0 && q.Seconds/60 >= r.Minutes, ErrOutOfRange, "retention (%d min) must exceed the backlog quota (%d s)", r.Minutes, q.Seconds))
+				refuseIf(r.MB > 0 && q.Bytes >= r.Bytes(), ErrOutOfRange,
+					"retention (%d MiB) must exceed the backlog quota (%d bytes)", r.MB, q.Bytes),
+				refuseIf(r.Minutes > 0 && q.Seconds/60 >= r.Minutes, ErrOutOfRange, "retention (%d min) must exceed the backlog quota (%d s)",
+					r.Minutes, q.Seconds))
 		}
 	}
 	return err
@@ -127,7 +129,8 @@ func (i *InactiveTopics) check() error {
 }
 
 func (d *DelayedDelivery) check() error {
-	return refuseIf(d != nil && min(d.TickMillis, d.MaxMillis) < 0, ErrOutOfRange, "tickTime and maxDeliveryDelayInMillis must be 0 or more")
+	return refuseIf(d != nil && min(d.TickMillis, d.MaxMillis) < 0, ErrOutOfRange,
+		"tickTime and maxDeliveryDelayInMillis must be 0 or more")
 }
 
 func (a *AutoTopicCreation) check() error {
@@ -137,7 +140,8 @@ func (a *AutoTopicCreation) check() error {
 	const invalid = "Invalid configuration for autoTopicCreationOverride. the detail is [defaultNumPartitions] "
 	partitioned, n := a.Type == Partitioned, a.Partitions
 	return cmp.Or(
-		refuseIf(!partitioned && a.Type != NonPartitioned, ErrOutOfRange, "topicType %.100q is neither %s nor %s", a.Type, Partitioned, NonPartitioned),
+		refuseIf(!partitioned && a.Type != NonPartitioned, ErrOutOfRange, "topicType %.100q is neither %s nor %s", a.Type,
+			Partitioned, NonPartitioned),
 		refuseIf(partitioned && n == nil, ErrOutOfRange, invalid+"cannot be null when the type is partitioned."),
 		refuseIf(!partitioned && n != nil, ErrOutOfRange, invalid+"is not allowed to be set when the type is non-partition."),
 		atLeast(n, 1, invalid+"cannot be less than 1 for partition type."),

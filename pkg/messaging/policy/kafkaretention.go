@@ -12,8 +12,8 @@ const DefaultKafkaMinutes = 7 * 24 * 60
 type RetentionSource string
 
 const (
-	// RetentionOfCreation means that the topic was made by Kafka's protocol. Where it has no retention.ms or no retention.bytes, that
-	// half of the policy is only a default, and the operator's retention takes its place.
+	// RetentionOfCreation means that the topic was made by Kafka's protocol. Where it has no retention.ms or no retention.bytes,
+	// that half of the policy is only a default, and the operator's retention takes its place.
 	RetentionOfCreation RetentionSource = "creation"
 	// RetentionOfPulsar means that an administrator has set or removed the policy by Pulsar's REST API.
 	RetentionOfPulsar RetentionSource = "pulsar"
@@ -39,8 +39,8 @@ func NotingRetention(edit func(*Policies)) func(*Policies) {
 	}
 }
 
-// WithOperatorsRetention returns a topic's own policies as they are in force. If it is one of Kafka's topics, the retention of its
-// namespace or broker replaces our default, unless that retention is to keep nothing. operators is called only then.
+// WithOperatorsRetention returns a topic's own policies as they are in force. If it is one of Kafka's topics, the retention of
+// its namespace or broker replaces our default, unless that retention is to keep nothing. operators is called only then.
 func (p Policies) WithOperatorsRetention(operators func() *Retention) Policies {
 	if !p.IsKafkaTopic() {
 		return p
@@ -57,8 +57,8 @@ func (p Policies) WithOperatorsRetention(operators func() *Retention) Policies {
 	return p
 }
 
-// retentionBeside replaces the halves of a topic's retention that are our default. isKafkas says that the result is a client's, or all
-// our default.
+// retentionBeside replaces the halves of a topic's retention that are our default. isKafkas says that the result is a client's,
+// or all our default.
 func (k *KafkaTopic) retentionBeside(own Retention, operators *Retention) (_ Retention, isKafkas bool) {
 	_, hasTime := k.Configs[ConfigRetentionMs]
 	_, hasSize := k.Configs[ConfigRetentionBytes]

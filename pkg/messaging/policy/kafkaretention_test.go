@@ -10,13 +10,16 @@ func TestWhoseRetentionIsInForce(t *testing.T) {
 		configs              map[string]string
 		own, operators, want Retention
 	}{
-		"the operator keeps for ever":    {RetentionOfCreation, nil, week, forEver, forEver},
-		"the operator keeps less":        {RetentionOfCreation, nil, week, hour, hour},
-		"the operator limits the size":   {RetentionOfCreation, nil, week, small, small},
-		"the operator has set nothing":   {RetentionOfCreation, nil, week, nothing, week},
-		"the client has set a time":      {RetentionOfCreation, map[string]string{ConfigRetentionMs: "3600000"}, hour, forEver, hour},
-		"the client has set seven days":  {RetentionOfCreation, map[string]string{ConfigRetentionMs: "604800000"}, week, month, week},
-		"the client has set a size":      {RetentionOfCreation, map[string]string{ConfigRetentionBytes: "1"}, Retention{DefaultKafkaMinutes, 1}, month, Retention{43200, 1}},
+		"the operator keeps for ever":   {RetentionOfCreation, nil, week, forEver, forEver},
+		"the operator keeps less":       {RetentionOfCreation, nil, week, hour, hour},
+		"the operator limits the size":  {RetentionOfCreation, nil, week, small, small},
+		"the operator has set nothing":  {RetentionOfCreation, nil, week, nothing, week},
+		"the client has set a time":     {RetentionOfCreation, map[string]string{ConfigRetentionMs: "3600000"}, hour, forEver, hour},
+		"the client has set seven days": {RetentionOfCreation, map[string]string{ConfigRetentionMs: "604800000"}, week, month, week},
+		"the client has set a size": {
+			RetentionOfCreation, map[string]string{ConfigRetentionBytes: "1"}, Retention{DefaultKafkaMinutes, 1},
+			month, Retention{43200, 1},
+		},
 		"the topic is only compacted":    {RetentionOfCreation, map[string]string{ConfigCleanupPolicy: "compact"}, week, hour, week},
 		"an administrator has set it":    {RetentionOfPulsar, nil, week, forEver, week},
 		"an older topic is kept longer":  {RetentionOfUnknown, nil, week, month, month},

@@ -14,8 +14,8 @@ func (p *Policies) staysForKafka() bool {
 	return p.InactiveTopics != nil && *p.InactiveTopics == InactiveTopics{Mode: WithoutSubscriptions, Seconds: math.MaxInt32}
 }
 
-// HasKafkasCleanupPolicy reports that a topic's own policies are those of one that a Kafka client has made, or that has been given
-// a cleanup.policy. On any other topic, Pulsar's compaction stands for that config.
+// HasKafkasCleanupPolicy reports that a topic's own policies are those of one that a Kafka client has made, or that has been
+// given a cleanup.policy. On any other topic, Pulsar's compaction stands for that config.
 func (p *Policies) HasKafkasCleanupPolicy() bool {
 	if k := p.Kafka; k != nil {
 		if _, set := k.Configs[ConfigCleanupPolicy]; set || k.RetentionSource == RetentionOfCreation {

@@ -19,7 +19,8 @@ func WithoutUnasked(object []byte) (rest []byte, ignored []string) {
 		if json.Unmarshal(fields[name], &value) != nil || value == nil || resemblesKnown(name) || !readsAsDefault(name, value) {
 			continue
 		}
-		if delete(fields, name); !defaultHolds(name) {
+		delete(fields, name)
+		if !defaultHolds(name) {
 			ignored = append(ignored, name)
 		}
 	}
@@ -32,7 +33,9 @@ func WithoutUnasked(object []byte) (rest []byte, ignored []string) {
 
 // defaultHolds is true for the fields of Pulsar up to 5.0 whose default is what holds here, so that there is nothing to warn of.
 func defaultHolds(name string) bool {
-	return slices.Contains([]string{"is_allow_auto_update_schema_with_replicator", "clusterDispatchRate", "latency_stats_sample_rate"}, name)
+	return slices.Contains([]string{
+		"is_allow_auto_update_schema_with_replicator", "clusterDispatchRate", "latency_stats_sample_rate",
+	}, name)
 }
 
 // resemblesKnown is true also for a misspelled name, such as encryptionRequired: a person has written that.

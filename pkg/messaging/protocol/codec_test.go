@@ -47,17 +47,21 @@ func TestHandEncoders(t *testing.T) {
 		text := string(make([]byte, r.IntN(300)))
 		rc := SendReceipt{anyU64(r), anyU64(r), anyU64(r), anyU64(r), anyU64(r)}
 		got := reference(t, frame(AppendSendReceipt(buf, &rc))).SendReceipt
-		if got.GetProducerId() != rc.ProducerID || got.GetSequenceId() != rc.SequenceID || got.GetMessageId().GetEntryId() != rc.Entry ||
+		if got.GetProducerId() != rc.ProducerID || got.GetSequenceId() != rc.SequenceID ||
+			got.GetMessageId().GetEntryId() != rc.Entry ||
 			got.GetHighestSequenceId() != rc.HighestSequenceID || got.GetMessageId().GetLedgerId() != rc.Ledger {
 			t.Fatalf("%+v: %v", rc, got)
 		}
 		buf = buf[:6]
-		se := reference(t, frame(AppendSendError(buf, rc.ProducerID, rc.SequenceID, pulsarpb.ServerError_ChecksumError, text))).SendError
+		se := reference(t,
+			frame(AppendSendError(buf, rc.ProducerID, rc.SequenceID, pulsarpb.ServerError_ChecksumError, text))).SendError
 		if se.GetMessage() != text || se.GetSequenceId() != rc.SequenceID || se.GetError() != pulsarpb.ServerError_ChecksumError {
 			t.Fatalf("%v", se)
 		}
 		buf = buf[:6]
-		ar := AckResponse{ConsumerID: anyU64(r), RequestID: anyU64(r), TxnLeast: anyU64(r), Failed: r.IntN(2) == 0, Error: 6, Text: text}
+		ar := AckResponse{
+			ConsumerID: anyU64(r), RequestID: anyU64(r), TxnLeast: anyU64(r), Failed: r.IntN(2) == 0, Error: 6, Text: text,
+		}
 		ack := reference(t, frame(AppendAckResponse(buf, &ar))).AckResponse
 		if ack.GetRequestId() != ar.RequestID || ack.GetTxnidLeastBits() != ar.TxnLeast || (ack.Message != nil) != ar.Failed {
 			t.Fatalf("%+v: %v", ar, ack)
@@ -85,13 +89,16 @@ func TestMessageHeader(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	payload := make([]byte, 77)
 	for range 2000 {
-		m := Message{ConsumerID: anyU64(r), Ledger: anyU64(r), Entry: anyU64(r), Partition: int32(r.IntN(10)) - 1, RedeliveryCount: r.Uint32N(3)}
+		m := Message{
+			ConsumerID: anyU64(r), Ledger: anyU64(r), Entry: anyU64(r), Partition: int32(r.IntN(10)) - 1, RedeliveryCount: r.Uint32N(3),
+		}
 		for range r.IntN(40) {
 			m.AckSet = append(m.AckSet, int64(r.Uint64()))
 		}
 		frame := append(AppendMessageHeader(nil, &m, len(payload)), payload...)
 		got := reference(t, frame).Message
-		if got.GetConsumerId() != m.ConsumerID || got.GetMessageId().GetPartition() != m.Partition || got.GetRedeliveryCount() != m.RedeliveryCount ||
+		if got.GetConsumerId() != m.ConsumerID || got.GetMessageId().GetPartition() != m.Partition ||
+			got.GetRedeliveryCount() != m.RedeliveryCount ||
 			!slices.Equal(got.AckSet, m.AckSet) || got.GetMessageId().GetEntryId() != m.Entry {
 			t.Fatalf("%+v: %v", m, got)
 		}
@@ -121,7 +128,8 @@ func TestNoAllocation(t *testing.T) {
 	)
 	for name, fn := range map[string]func(){
 		"publish": func() {
-			if f.Parse(frame) != nil || s.Decode(f.Body) != nil || sec.Parse(f.Payload) != nil || sec.Verify() != nil || m.Parse(sec.Metadata) != nil {
+			if f.Parse(frame) != nil || s.Decode(f.Body) != nil || sec.Parse(f.Payload) != nil || sec.Verify() != nil ||
+				m.Parse(sec.Metadata) != nil {
 				t.Fatal("refused")
 			}
 		},
@@ -144,7 +152,9 @@ func TestNoAllocation(t *testing.T) {
 
 func ackFrame(tb testing.TB, ids, words int) []byte {
 	tb.Helper()
-	cmd := &pulsarpb.CommandAck{ConsumerId: proto.Uint64(1), AckType: pulsarpb.CommandAck_Individual.Enum(), RequestId: proto.Uint64(5)}
+	cmd := &pulsarpb.CommandAck{
+		ConsumerId: proto.Uint64(1), AckType: pulsarpb.CommandAck_Individual.Enum(), RequestId: proto.Uint64(5),
+	}
 	for i := range ids {
 		cmd.MessageId = append(cmd.MessageId, &pulsarpb.MessageIdData{
 			LedgerId: proto.Uint64(12), EntryId: proto.Uint64(uint64(1000 + i)), AckSet: make([]int64, words),

@@ -157,10 +157,16 @@ func AppendAckResponse(b []byte, r *AckResponse) []byte {
 }
 
 // AppendPing appends a PING frame.
-func AppendPing(b []byte) []byte { w := open(b, pulsarpb.BaseCommand_PING); return w.close(0) }
+func AppendPing(b []byte) []byte {
+	w := open(b, pulsarpb.BaseCommand_PING)
+	return w.close(0)
+}
 
 // AppendPong appends a PONG frame.
-func AppendPong(b []byte) []byte { w := open(b, pulsarpb.BaseCommand_PONG); return w.close(0) }
+func AppendPong(b []byte) []byte {
+	w := open(b, pulsarpb.BaseCommand_PONG)
+	return w.close(0)
+}
 
 // AppendSuccess appends a SUCCESS frame.
 func AppendSuccess(b []byte, request uint64) []byte {

@@ -67,7 +67,8 @@ func (l *Limit) Spend(messages, bytes int64, now time.Time) {
 	l.bytes.spend(float64(bytes), now)
 }
 
-// ReserveMessages takes all tokens for messages, and at least a slice. wait says when they may be used. Successive callers wait in turn.
+// ReserveMessages takes all tokens for messages, and at least a slice. wait says when they may be used. Successive callers wait
+// in turn.
 func (l *Limit) ReserveMessages(now time.Time) (tokens float64, wait time.Duration) {
 	return l.messages.reserve(now)
 }
@@ -180,7 +181,8 @@ func (b *bucket) wait(now time.Time) time.Duration {
 	return max(0, timeToEarn(sliceTokens(rate)-b.tokens(now), rate))
 }
 
-// WithRate gives a limit a new rate, and returns it. A limit is nil until it first has a rate, and starts with one slice of tokens.
+// WithRate gives a limit a new rate, and returns it. A limit is nil until it first has a rate, and starts with one slice of
+// tokens.
 func WithRate(l *Limit, r Rate) *Limit {
 	if l == nil {
 		if !r.Limits() {

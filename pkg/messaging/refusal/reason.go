@@ -29,7 +29,8 @@ func (r Reason) Error() string {
 	case TooLate:
 		return "the message's delay is longer than maxDeliveryDelayInMillis"
 	case NotReplicator:
-		return "the message names a cluster that replicates into this topic, and its producer is not that cluster's replicator: see replicatorRoles"
+		return "the message names a cluster that replicates into this topic, and its producer is not that cluster's replicator: " +
+			"see replicatorRoles"
 	case OutOfSequence:
 		return "the batch's sequence does not follow that of its producer's last batch"
 	case StaleEpoch:

@@ -85,7 +85,9 @@ func TooLarge(size, maxMessageSize int, isCopy bool) bool {
 
 // Append appends the payload section that a replicator sends for an entry.
 func (c *Copy) Append(dst []byte, section *entryformat.Section) []byte {
-	changes := entrycopy.Changes{From: c.From, Ledger: int64(c.Position.Ledger), Entry: int64(c.Position.Entry), SchemaVersion: c.SchemaVersion, Kafka: c.Kafka}
+	changes := entrycopy.Changes{
+		From: c.From, Ledger: int64(c.Position.Ledger), Entry: int64(c.Position.Entry), SchemaVersion: c.SchemaVersion, Kafka: c.Kafka,
+	}
 	return changes.Append(dst, section)
 }
 

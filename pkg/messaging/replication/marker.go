@@ -40,7 +40,9 @@ type Marker struct {
 func (m *Marker) Append(dst []byte, from, to string, now time.Time) ([]byte, error) {
 	id := func(cluster string) *pulsarpb.ClusterMessageId {
 		return &pulsarpb.ClusterMessageId{
-			Cluster: &cluster, MessageId: &pulsarpb.MarkersMessageIdData{LedgerId: new(uint64(m.Position.Ledger)), EntryId: new(uint64(m.Position.Entry))},
+			Cluster: &cluster, MessageId: &pulsarpb.MarkersMessageIdData{
+				LedgerId: new(uint64(m.Position.Ledger)), EntryId: new(uint64(m.Position.Entry)),
+			},
 		}
 	}
 	var content proto.Message
@@ -50,7 +52,9 @@ func (m *Marker) Append(dst []byte, from, to string, now time.Time) ([]byte, err
 	case Response:
 		content = &pulsarpb.ReplicatedSubscriptionsSnapshotResponse{SnapshotId: &m.Snapshot, Cluster: id(from)}
 	default:
-		content = &pulsarpb.ReplicatedSubscriptionsUpdate{SubscriptionName: &m.Subscription, Clusters: []*pulsarpb.ClusterMessageId{id(to)}}
+		content = &pulsarpb.ReplicatedSubscriptionsUpdate{
+			SubscriptionName: &m.Subscription, Clusters: []*pulsarpb.ClusterMessageId{id(to)},
+		}
 	}
 	body, err := proto.Marshal(content)
 	if err != nil {
@@ -73,7 +77,8 @@ func ParseMarker(entry []byte, cluster string) (m Marker, err error) {
 		return m, ErrBadMarker
 	}
 	var id *pulsarpb.MarkersMessageIdData
-	switch m.Type = MarkerType(meta.Marker); m.Type {
+	m.Type = MarkerType(meta.Marker)
+	switch m.Type {
 	case Request:
 		var r pulsarpb.ReplicatedSubscriptionsSnapshotRequest
 		err = proto.Unmarshal(section.Body, &r)

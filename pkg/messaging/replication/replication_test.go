@@ -29,20 +29,24 @@ func sectionOf(t *testing.T, entry []byte) (s entryformat.Section) {
 func TestCopyChangesOnlyWhatItMustWithoutAllocating(t *testing.T) {
 	pair := func(key, value string) *pulsarpb.KeyValue { return &pulsarpb.KeyValue{Key: &key, Value: &value} }
 	want := &pulsarpb.MessageMetadata{
-		ProducerName: new("p"), SequenceId: new(uint64(3)), PublishTime: new(uint64(4)), PartitionKey: new("key"), ReplicateTo: []string{"west"},
-		Properties: []*pulsarpb.KeyValue{pair(SourceProperty, "1:1"), pair("a", "b")}, SchemaVersion: []byte("ours"),
+		ProducerName: new("p"), SequenceId: new(uint64(3)), PublishTime: new(uint64(4)), PartitionKey: new("key"),
+		ReplicateTo: []string{"west"},
+		Properties:  []*pulsarpb.KeyValue{pair(SourceProperty, "1:1"), pair("a", "b")}, SchemaVersion: []byte("ours"),
 		TxnidMostBits: new(uint64(1)), TxnidLeastBits: new(uint64(2)), KafkaBatch: new(true),
 	}
-	entry, _ := entryformat.AppendSection(entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{HasIndex: true}), want, []byte("body"))
+	entry, _ := entryformat.AppendSection(entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{HasIndex: true}),
+		want, []byte("body"))
 	original := sectionOf(t, entry)
 	c := Copy{From: "east", Position: ledger.Position{Ledger: 1<<63 - 1, Entry: 1<<63 - 1}, SchemaVersion: []byte("12345678")}
 	out := c.Append(nil, &original)
 
 	want.Properties = []*pulsarpb.KeyValue{pair("a", "b"), pair(SourceProperty, c.Position.String())}
-	want.ReplicatedFrom, want.SchemaVersion, want.TxnidMostBits, want.TxnidLeastBits, want.KafkaBatch = new("east"), c.SchemaVersion, nil, nil, nil
+	want.ReplicatedFrom, want.SchemaVersion, want.TxnidMostBits, want.TxnidLeastBits, want.KafkaBatch = new("east"),
+		c.SchemaVersion, nil, nil, nil
 	var got pulsarpb.MessageMetadata
 	copied := sectionOf(t, out)
-	if err := proto.Unmarshal(copied.Metadata, &got); err != nil || !proto.Equal(&got, want) || string(copied.Body) != "body" || copied.BrokerEntry != nil {
+	err := proto.Unmarshal(copied.Metadata, &got)
+	if err != nil || !proto.Equal(&got, want) || string(copied.Body) != "body" || copied.BrokerEntry != nil {
 		t.Fatalf("%v, %v", &got, err)
 	}
 	if len(out) > len(original.Metadata)+len(original.Body)+len(c.From)+CopyOverhead {
@@ -63,7 +67,10 @@ func TestWatermark(t *testing.T) {
 		entry     int
 		published uint64
 		want      Verdict
-	}{{5, 100, Append}, {5, 100, Duplicate}, {9, 90, Append}, {5, 100, Duplicate}, {9, 90, Duplicate}, {0, 101, Restart}, {1, 50, Append}, {1, 50, Duplicate}} {
+	}{
+		{5, 100, Append}, {5, 100, Duplicate}, {9, 90, Append}, {5, 100, Duplicate}, {9, 90, Duplicate}, {0, 101, Restart},
+		{1, 50, Append}, {1, 50, Duplicate},
+	} {
 		if got := w.Admit(at(step.entry), step.published); got != step.want {
 			t.Fatalf("step %d: %d, want %d", i, got, step.want)
 		}
@@ -74,7 +81,10 @@ func TestWatermark(t *testing.T) {
 }
 
 func TestMarkers(t *testing.T) {
-	for _, m := range []Marker{{Type: Request, Snapshot: "id"}, {Type: Response, Snapshot: "id", Position: at(-1)}, {Type: Update, Subscription: "s", Position: at(7)}} {
+	for _, m := range []Marker{
+		{Type: Request, Snapshot: "id"}, {Type: Response, Snapshot: "id", Position: at(-1)},
+		{Type: Update, Subscription: "s", Position: at(7)},
+	} {
 		entry, _ := m.Append(nil, "east", "west", time.Now())
 		if got, err := ParseMarker(entry, "west"); got != m || err != nil {
 			t.Errorf("%+v came as %+v, %v", m, got, err)
@@ -86,7 +96,8 @@ func TestMarkers(t *testing.T) {
 			t.Errorf("%+v, cut: %v", m, err)
 		}
 	}
-	long, _ := (&Marker{Type: Request, Snapshot: string(bytes.Repeat([]byte("x"), maxMarkerText+1))}).Append(nil, "east", "west", time.Now())
+	long, _ := (&Marker{Type: Request, Snapshot: string(bytes.Repeat([]byte("x"), maxMarkerText+1))}).Append(nil,
+		"east", "west", time.Now())
 	if _, err := ParseMarker(long, "west"); !errors.Is(err, ErrBadMarker) {
 		t.Error(err)
 	}
@@ -128,7 +139,9 @@ func TestNoSnapshotSkipsAMessage(t *testing.T) {
 					logs[to] = append(logs[to], it.message)
 				case random.IntN(20) == 0:
 				case it.marker.Type == Request:
-					wires[[2]int{to, 0}] = append(wires[[2]int{to, 0}], item{marker: Marker{Type: Response, Snapshot: it.marker.Snapshot, Position: last}})
+					wires[[2]int{to, 0}] = append(wires[[2]int{to, 0}], item{
+						marker: Marker{Type: Response, Snapshot: it.marker.Snapshot, Position: last},
+					})
 				default:
 					if again := s.Answer(fmt.Sprint(from), it.marker, last, now); again != "" {
 						toOthers(0, item{marker: Marker{Type: Request, Snapshot: again}})

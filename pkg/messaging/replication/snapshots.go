@@ -8,7 +8,8 @@ import (
 	"geminga/pkg/storage/ledger"
 )
 
-// Snapshot says that whoever has acknowledged everything up to Local has had everything up to the positions in the other clusters.
+// Snapshot says that whoever has acknowledged everything up to Local has had everything up to the positions in the other
+// clusters.
 type Snapshot struct {
 	Local  ledger.Position            `json:"local"`
 	Remote map[string]ledger.Position `json:"remote"`
@@ -74,7 +75,8 @@ func (s *Snapshots) Answer(from string, m Marker, last ledger.Position, now time
 	if !r.second {
 		r.remote[from] = m.Position
 	}
-	if r.missing = slices.DeleteFunc(r.missing, func(peer string) bool { return peer == from }); len(r.missing) > 0 {
+	r.missing = slices.DeleteFunc(r.missing, func(peer string) bool { return peer == from })
+	if len(r.missing) > 0 {
 		return ""
 	}
 	delete(s.started, m.Snapshot)

@@ -19,8 +19,8 @@ type Watermark struct {
 // Verdict says what to do with an entry.
 type Verdict uint8
 
-// The verdicts. Restart is Append for an entry whose position has been seen before, but which cannot be the same entry: the source
-// was set up anew, and counts its ledgers from the start.
+// The verdicts. Restart is Append for an entry whose position has been seen before, but which cannot be the same entry: the
+// source was set up anew, and counts its ledgers from the start.
 const (
 	Append Verdict = iota
 	Duplicate

@@ -135,7 +135,8 @@ func (p *avroParser) define(o object, kind, namespace string) (*avroType, error)
 
 func (p *avroParser) fill(t *avroType, o object, kind string) (err error) {
 	namespace, _ := splitName(t.name)
-	if t.aliases, err = p.aliases(o, namespace); err != nil {
+	t.aliases, err = p.aliases(o, namespace)
+	if err != nil {
 		return err
 	}
 	for _, alias := range t.aliases {
@@ -143,13 +144,15 @@ func (p *avroParser) fill(t *avroType, o object, kind string) (err error) {
 			return fmt.Errorf("an alias of %s: %w", t.name, err)
 		}
 	}
-	switch t.kind = kind; kind {
+	t.kind = kind
+	switch kind {
 	case kindEnum:
 		err = p.symbols(t, o)
 		t.extras = p.typeExtras(o, "size", "default")
 	case kindFixed:
 		var ok bool
-		if t.size, ok = integer(o["size"], 32); !ok || t.size < 0 {
+		t.size, ok = integer(o["size"], 32)
+		if !ok || t.size < 0 {
 			err = fmt.Errorf(`%s needs a "size" of 0 or more`, t)
 		}
 		t.extras = p.typeExtras(o, "symbols")
@@ -211,15 +214,18 @@ func (p *avroParser) fields(t *avroType, v any, namespace string) error {
 
 func (p *avroParser) oneField(name string, o object, namespace string) (f avroField, err error) {
 	f.name = name
-	if f.typ, err = p.parse(o["type"], namespace); err != nil {
+	f.typ, err = p.parse(o["type"], namespace)
+	if err != nil {
 		return f, err
 	}
-	if f.aliases, err = p.aliases(o, ""); err != nil {
+	f.aliases, err = p.aliases(o, "")
+	if err != nil {
 		return f, err
 	}
 	if v, ok := o["order"]; ok {
 		order, _ := v.(string)
-		switch o["order"] = strings.ToLower(order); o["order"] {
+		o["order"] = strings.ToLower(order)
+		switch o["order"] {
 		case "ascending":
 			delete(o, "order")
 		case "descending", "ignore":
@@ -229,7 +235,8 @@ func (p *avroParser) oneField(name string, o object, namespace string) (f avroFi
 	}
 	// JSON has no number for NaN and Infinity, so they come as text.
 	if text, ok := o["default"].(string); ok && (f.typ.kind == "float" || f.typ.kind == "double") {
-		if o["default"], err = strconv.ParseFloat(text, 64); err != nil {
+		o["default"], err = strconv.ParseFloat(text, 64)
+		if err != nil {
 			return f, fmt.Errorf("the default %.40q is not a number", text)
 		}
 	}

@@ -80,7 +80,8 @@ func canRead(reader, writer *avroType, strict bool) error {
 
 // spend reports whether the limits allow so many more steps. Once they do not, they never do.
 func (c *resolver) spend(steps int) bool {
-	if c.steps += steps; c.depth > maxDepth {
+	c.steps += steps
+	if c.depth > maxDepth {
 		c.steps = maxSteps + 1
 	}
 	return c.steps <= maxSteps
@@ -165,7 +166,8 @@ func (c *resolver) match(r, w *avroType) *recordMatch {
 	written, m.err = c.writtenFields(w)
 	for i := 0; i < len(r.fields) && m.err == nil; i++ {
 		f := r.fields[i]
-		switch m.written[i] = written[f.name]; {
+		m.written[i] = written[f.name]
+		switch {
 		case m.written[i] != nil:
 		case !f.hasDefault:
 			m.err = &fieldError{r.name, f.name, errNoDefault}

@@ -76,7 +76,8 @@ var (
 func validityCases() (all []history) {
 	add := func(name string, s Schema) { all = append(all, history{"valid " + name, oneWay, []Schema{s}}) }
 	for _, s := range []string{
-		"", "{", "{}", "null", "1", "'int'", "'X'", "['null','int']", "{'type':'object'}", "{'type':'any'}", array("'int'"), rec("R") + " x",
+		"", "{", "{}", "null", "1", "'int'", "'X'", "['null','int']", "{'type':'object'}", "{'type':'any'}",
+		array("'int'"), rec("R") + " x",
 		rec("R") + "\n", "/* c */" + rec("R,'doc':'\\'//'"), "// c\n" + rec("R"), "{'type':'array'}", rec("a-b"), rec("R", "a 'X'"),
 		"{'type':'object','id':'a','properties':{'a':{'type':'integer'}}}",
 	} {
@@ -85,18 +86,30 @@ func validityCases() (all []history) {
 		}
 	}
 	for _, s := range []string{
-		rec("A$B"), rec("$A"), rec("a.Outer$.B"), rec("Größe"), rec("1A"), rec(""), rec("a.1.B"), rec("a..B"), rec(".B"), rec("a."), rec("int"),
-		rec("a.int"), rec("record"), rec("A,'namespace':'my-app'"), rec("A,'namespace':''"), rec("A,'namespace':null"), rec("A,'namespace':'a.'"),
-		rec("a.A,'namespace':'my-app'"), rec("A,'aliases':['a-b']"), rec("A,'aliases':'B'"), rec("A,'aliases':[1]"), rec("A,'aliases':null"),
-		rec("A,'doc':1"), rec("A,'doc':null"), rec("R"), rec("A", "a$ 'int'"), rec("A", "a-b 'int'"), rec("A", "a.b 'int'"), rec("A", "a 'int'", "a 'int'"),
-		rec("A", "a 'B'", "b "+rec("B")), rec("A", "a "+rec("B"), "b "+rec("B")), rec("A", "a "+enum("E", "'X'"), "b "+enum("E", "'X'")),
-		rec("A", "a "+fixed("F", 1), "b "+fixed("F", 2)), rec("A", "a "+fixed("F", 1), "b "+fixed("F", 1)), rec("n.A", "a ['null','R']"), rec("n.A", "a ['null','A']"),
-		"'R'", "{'type':'R'}", "{'type':{'type':'int'}}", "{'type':['null','int']}", "{'type':'record','name':'A'}", "{'type':'error','name':'A','fields':[]}",
-		"{'type':'map'}", "'array','items':'int'", "null", "[]", "['int']", "['int','int']", "['int',['long']]", "['R','R']", union(array("'int'"), array("'long'")),
-		"['long',{'type':'long','logicalType':'timestamp-millis'}]", enum("E", ""), enum("E", "'A','A'"), enum("E", "'a b'"), enum("E", "1"), enum("E", "'A$'"),
-		enum("E,'default':'B'", "'A'"), enum("E,'default':null", "'A'"), enum("E,'default':1", "'A'"), fixed("F", 0), fixed("F", -1), named("fixed", "F", "'size':'4'"),
-		"{'type':'bytes','logicalType':'decimal'}", "{'type':'string','logicalType':'date'}", "{'type':'int','logicalType':1}", "{'type':'int','x':null}",
-		"'int','order':'IGNORE'", "'int','order':'up'", "'int','aliases':['a-b']", "'int','default':null", "['null','string'],'default':'x'",
+		rec("A$B"), rec("$A"), rec("a.Outer$.B"), rec("Größe"), rec("1A"), rec(""), rec("a.1.B"), rec("a..B"), rec(".B"),
+		rec("a."), rec("int"),
+		rec("a.int"), rec("record"), rec("A,'namespace':'my-app'"), rec("A,'namespace':''"), rec("A,'namespace':null"),
+		rec("A,'namespace':'a.'"),
+		rec("a.A,'namespace':'my-app'"), rec("A,'aliases':['a-b']"), rec("A,'aliases':'B'"), rec("A,'aliases':[1]"),
+		rec("A,'aliases':null"),
+		rec("A,'doc':1"), rec("A,'doc':null"), rec("R"), rec("A", "a$ 'int'"), rec("A", "a-b 'int'"), rec("A", "a.b 'int'"),
+		rec("A", "a 'int'", "a 'int'"),
+		rec("A", "a 'B'", "b "+rec("B")), rec("A", "a "+rec("B"), "b "+rec("B")),
+		rec("A", "a "+enum("E", "'X'"), "b "+enum("E", "'X'")),
+		rec("A", "a "+fixed("F", 1), "b "+fixed("F", 2)), rec("A", "a "+fixed("F", 1), "b "+fixed("F", 1)),
+		rec("n.A", "a ['null','R']"), rec("n.A", "a ['null','A']"),
+		"'R'", "{'type':'R'}", "{'type':{'type':'int'}}", "{'type':['null','int']}", "{'type':'record','name':'A'}",
+		"{'type':'error','name':'A','fields':[]}",
+		"{'type':'map'}", "'array','items':'int'", "null", "[]", "['int']", "['int','int']", "['int',['long']]", "['R','R']",
+		union(array("'int'"), array("'long'")),
+		"['long',{'type':'long','logicalType':'timestamp-millis'}]", enum("E", ""), enum("E", "'A','A'"), enum("E", "'a b'"),
+		enum("E", "1"), enum("E", "'A$'"),
+		enum("E,'default':'B'", "'A'"), enum("E,'default':null", "'A'"), enum("E,'default':1", "'A'"), fixed("F", 0), fixed("F", -1),
+		named("fixed", "F", "'size':'4'"),
+		"{'type':'bytes','logicalType':'decimal'}", "{'type':'string','logicalType':'date'}", "{'type':'int','logicalType':1}",
+		"{'type':'int','x':null}",
+		"'int','order':'IGNORE'", "'int','order':'up'", "'int','aliases':['a-b']", "'int','default':null",
+		"['null','string'],'default':'x'",
 		"'float','default':'NaN'", "'float','default':'x'", "'float','default':''", "'float','default':NaN", "'int','type':'long'",
 	} {
 		add(s, user("f "+s))
@@ -112,7 +125,9 @@ func validityCases() (all []history) {
 	add("pair with a malformed value", pair(user(), text(Avro, "{")))
 	add("pair with data in a primitive", pair(text(Int8, "x"), user()))
 	add("pair in a pair", pair(user(), pair(Schema{Type: String}, user())))
-	for _, data := range []string{"\x00\x00\x00\x00\x00\x00\x00\x00", "\xff\xff\xff\xff\xff\xff\xff\xff", "\x00\x00\x00\x00", "\x00\x00\x00\x09abcd"} {
+	for _, data := range []string{
+		"\x00\x00\x00\x00\x00\x00\x00\x00", "\xff\xff\xff\xff\xff\xff\xff\xff", "\x00\x00\x00\x00", "\x00\x00\x00\x09abcd",
+	} {
 		add(fmt.Sprintf("pair %x", data), text(KeyValue, data))
 	}
 	return all
@@ -128,15 +143,24 @@ func changeCases() (all []history) {
 		{array("'int'"), array("'long'"), mapOf("'int'"), mapOf("['long','null']")},
 		{enum("E", "'A'"), enum("E", "'A','B'"), enum("E", "'B','A'"), enum("E,'default':'A'", "'A'"), "'string'"},
 		{enum("E", "'A'"), enum("n.E", "'A'"), enum("G", "'A'"), enum("G,'aliases':['E']", "'A'"), enum("n.G,'aliases':['E']", "'A'")},
-		{union("'null'", enum("E", "'A'")), union("'null'", enum("n.E", "'A'")), union("'null'", enum("n.E", "'A','B'")), union(enum("n.E", "'A'"), "'null'")},
+		{
+			union("'null'", enum("E", "'A'")), union("'null'", enum("n.E", "'A'")), union("'null'", enum("n.E", "'A','B'")),
+			union(enum("n.E", "'A'"), "'null'"),
+		},
 		{fixed("F", 1), fixed("F", 2), fixed("n.F", 1), fixed("G", 1), fixed("G,'aliases':['F']", 1), "'bytes'"},
 		{union("'null'", fixed("F", 1)), union("'null'", fixed("n.F", 1)), union("'null'", fixed("F", 2))},
 		{"'bytes'", decimal + "4}", decimal + "5,'scale':2}"},
 		{"'long'", "{'type':'long'}", "{'type':'long','logicalType':'timestamp-millis'}", "{'type':'int','logicalType':'date'}"},
 		{"'string'", "{'type':'string','avro.java.string':'String'}", "{'type':'string','doc':'d'}"},
 		{rec("A", a), rec("B", a), rec("n.A", a), rec("A", a, b), rec("A", b, a), rec("A", "a 'long'")},
-		{rec("A", a), rec("A", "c 'int','aliases':['a']"), rec("B", "c 'int','aliases':['a']"), rec("B,'aliases':['A']", "c 'int','aliases':['a']"), rec("A", a, "c 'int'")},
-		{union(rec("A", a), rec("B", b)), union(rec("D", b), rec("C", a)), union(rec("n.B", b), rec("n.A", a)), union(rec("B", a), rec("A", b)), rec("C", b)},
+		{
+			rec("A", a), rec("A", "c 'int','aliases':['a']"), rec("B", "c 'int','aliases':['a']"),
+			rec("B,'aliases':['A']", "c 'int','aliases':['a']"), rec("A", a, "c 'int'"),
+		},
+		{
+			union(rec("A", a), rec("B", b)), union(rec("D", b), rec("C", a)), union(rec("n.B", b), rec("n.A", a)),
+			union(rec("B", a), rec("A", b)), rec("C", b),
+		},
 		{rec("L", "n ['null','L']"), rec("M", "n ['null','M']"), rec("L", "n ['null','L']", a), rec("L", "n ['null','R']")},
 		{"'int'", "'int','doc':'d'", "'int','aliases':['g']", "'int','order':'ascending'", "'int','order':'ignore'"},
 		{"'int','x':1,'y':{'a':1,'b':2}", " 'int' , 'y':{'b':2,'a':1},'x':1", "'int','x':2"},
@@ -156,8 +180,10 @@ func changeCases() (all []history) {
 // defaultCases adds a field with a default, which may not fit its type.
 func defaultCases() (all []history) {
 	for _, t := range []string{
-		"'null'", "'boolean'", "'int'", "'long'", "'double'", "'string'", "'bytes'", "['null','string']", "['int','null']", enum("E", "'A'"),
-		fixed("F", 2), array("'int'"), mapOf("'int'"), rec("A", "a 'int'"), rec("A", "a 'int','default':1"), union(array("'int'"), enum("E", "'A'")),
+		"'null'", "'boolean'", "'int'", "'long'", "'double'", "'string'", "'bytes'", "['null','string']",
+		"['int','null']", enum("E", "'A'"),
+		fixed("F", 2), array("'int'"), mapOf("'int'"), rec("A", "a 'int'"), rec("A", "a 'int','default':1"),
+		union(array("'int'"), enum("E", "'A'")),
 	} {
 		for _, value := range []string{"null", "true", "1", "1.0", "3000000000", "'A'", "'1'", "[]", "[1]", "{}", "{'a':1}"} {
 			all = append(all, history{"default " + value + " of " + t, oneWay, []Schema{user(), user("f " + t + ",'default':" + value)}})
@@ -168,7 +194,8 @@ func defaultCases() (all []history) {
 
 func strategyCases() (all []history) {
 	add := func(name string, schemas ...Schema) { all = append(all, history{name, strategies, schemas}) }
-	none, optional, required, other := rec("R"), rec("R", "a 'int','default':0"), rec("R", "a 'int'"), rec("R", "a 'string','default':''")
+	none, optional, required, other := rec("R"), rec("R", "a 'int','default':0"), rec("R", "a 'int'"), rec("R",
+		"a 'string','default':''")
 	str, number := Schema{Type: String}, Schema{Type: Int32}
 	for _, t := range []Type{Avro, JSON, Protobuf, KeyValue} {
 		of := func(s string) Schema {

@@ -25,7 +25,8 @@ func parse(s Schema, depth int) (*definition, error) {
 	var err error
 	switch s.Type {
 	case Avro, JSON, Protobuf:
-		if err = d.parseStruct(s.Data); d.avro != nil {
+		err = d.parseStruct(s.Data)
+		if d.avro != nil {
 			sum = avroDigest(d.avro)
 		}
 	case ProtobufNative:
@@ -65,7 +66,8 @@ func (d *definition) parseStruct(data []byte) error {
 		d.identity, _ = o["id"].(string)
 		return nil
 	}
-	if d.avro, d.footprint, err = parseAvro(tree); err != nil {
+	d.avro, d.footprint, err = parseAvro(tree)
+	if err != nil {
 		return err
 	}
 	if d.typ == Avro && d.avro.kind == kindUnion {

@@ -45,7 +45,8 @@ func (r *Registry) markDeleted(ctx context.Context, id ID, force bool) (int64, e
 			return -1, nil
 		}
 		deleted := h
-		if deleted.Next++; force {
+		deleted.Next++
+		if force {
 			deleted.Next = 0
 		}
 		deleted.First = deleted.Next

@@ -37,7 +37,8 @@ func cutPart(data []byte, properties map[string]string, side string) (part Schem
 	n = max(n, 0) // the C++ client writes -1 for an empty part
 	part = Schema{Type: Bytes, Data: data[:n]}
 	if name, ok := properties[side+".schema.type"]; ok {
-		if part.Type, err = ParseType(name); err != nil {
+		part.Type, err = ParseType(name)
+		if err != nil {
 			return part, nil, fmt.Errorf("%s.schema.type: unknown type %.40q", side, name)
 		}
 	}
@@ -58,10 +59,12 @@ func (d *definition) parseKeyValue(s Schema, depth int) error {
 	if err != nil {
 		return err
 	}
-	if d.key, err = parse(key, depth+1); err != nil {
+	d.key, err = parse(key, depth+1)
+	if err != nil {
 		return fmt.Errorf("key: %w", err)
 	}
-	if d.value, err = parse(value, depth+1); err != nil {
+	d.value, err = parse(value, depth+1)
+	if err != nil {
 		return fmt.Errorf("value: %w", err)
 	}
 	d.footprint = d.key.footprint + d.value.footprint + entryOverhead

@@ -36,7 +36,10 @@ func (l *keyedLock[K]) lock(ctx context.Context, key K) (unlock func(), err erro
 		l.count(key, -1)
 		return nil, err
 	}
-	return func() { turn.release(); l.count(key, -1) }, nil
+	return func() {
+		turn.release()
+		l.count(key, -1)
+	}, nil
 }
 
 func (l *keyedLock[K]) count(key K, callers int) semaphore {
@@ -50,7 +53,8 @@ func (l *keyedLock[K]) count(key K, callers int) semaphore {
 		q = &queue{turn: make(semaphore, 1)}
 		l.queues[key] = q
 	}
-	if q.callers += callers; q.callers == 0 {
+	q.callers += callers
+	if q.callers == 0 {
 		delete(l.queues, key)
 	}
 	return q.turn

@@ -29,7 +29,9 @@ func dialPulsar(t *testing.T) *realPulsar {
 	must(t, err)
 	t.Cleanup(func() { conn.Close() })
 	p := &realPulsar{t: t, conn: conn, prefix: "public/verdicts-" + rand.Text()}
-	p.ask(pb.BaseCommand_CONNECT, &pb.BaseCommand{Connect: &pb.CommandConnect{ClientVersion: new("verdicts"), ProtocolVersion: new(int32(21))}})
+	p.ask(pb.BaseCommand_CONNECT, &pb.BaseCommand{
+		Connect: &pb.CommandConnect{ClientVersion: new("verdicts"), ProtocolVersion: new(int32(21))},
+	})
 	for _, s := range strategies {
 		p.rest("PUT", "namespaces/"+p.prefix+string(s), "{}")
 		p.rest("PUT", "namespaces/"+p.prefix+string(s)+"/schemaCompatibilityStrategy", `"`+string(s)+`"`)
@@ -62,10 +64,13 @@ func (p *realPulsar) register(s Schema) (int64, bool) {
 
 func (p *realPulsar) subscribe(s Schema) bool {
 	request := &pb.CommandSubscribe{
-		Topic: p.name(), Subscription: new("s"), SubType: pb.CommandSubscribe_Shared.Enum(), ConsumerId: p.id(), RequestId: p.id(), Schema: toWire(s),
+		Topic: p.name(), Subscription: new("s"), SubType: pb.CommandSubscribe_Shared.Enum(), ConsumerId: p.id(),
+		RequestId: p.id(), Schema: toWire(s),
 	}
 	answer := p.ask(pb.BaseCommand_SUBSCRIBE, &pb.BaseCommand{Subscribe: request})
-	p.ask(pb.BaseCommand_CLOSE_CONSUMER, &pb.BaseCommand{CloseConsumer: &pb.CommandCloseConsumer{ConsumerId: request.ConsumerId, RequestId: p.id()}})
+	p.ask(pb.BaseCommand_CLOSE_CONSUMER, &pb.BaseCommand{
+		CloseConsumer: &pb.CommandCloseConsumer{ConsumerId: request.ConsumerId, RequestId: p.id()},
+	})
 	return answer.Success != nil
 }
 
@@ -103,7 +108,8 @@ func (p *realPulsar) rest(method, path, body string) {
 	answer, err := (&http.Client{Timeout: time.Minute}).Do(request)
 	must(p.t, err)
 	defer answer.Body.Close()
-	if reason, _ := io.ReadAll(answer.Body); answer.StatusCode >= 300 {
+	reason, _ := io.ReadAll(answer.Body)
+	if answer.StatusCode >= 300 {
 		p.t.Fatalf("%s %s: %s %s", method, path, answer.Status, reason)
 	}
 }

@@ -42,7 +42,10 @@ func TestRefusalsNameTheirCause(t *testing.T) {
 	}{
 		{user(), user("age 'int'"), ErrIncompatible, `field "age" of R: the writer lacks it, and it has no default`},
 		{user(), user("age 'int','default':null"), ErrIncompatible, "its default does not fit"},
-		{user("a " + rec("n.A", "zip 'long'")), user("a " + rec("n.A", "zip 'int'")), ErrIncompatible, `field "zip" of n.A: long cannot be read as int`},
+		{
+			user("a " + rec("n.A", "zip 'long'")), user("a " + rec("n.A", "zip 'int'")), ErrIncompatible,
+			`field "zip" of n.A: long cannot be read as int`,
+		},
 		{pair(user(), user()), pair(user(), Schema{Type: String}), ErrIncompatible, "value: the type is AVRO and cannot become STRING"},
 		{user(), user("a ['int','int']"), ErrInvalid, `field "a": a union holds int twice`},
 		{user(), Schema{Type: 99}, ErrInvalid, "type 99"},
@@ -59,7 +62,8 @@ func TestRefusalsNameTheirCause(t *testing.T) {
 	} {
 		r := NewRegistry(newStore())
 		wantVersion(t, r, c.old, 0)
-		if _, err := r.Register(t.Context(), topic, c.next, Backward); !errors.Is(err, c.kind) || !strings.Contains(fmt.Sprint(err), c.says) {
+		_, err := r.Register(t.Context(), topic, c.next, Backward)
+		if !errors.Is(err, c.kind) || !strings.Contains(fmt.Sprint(err), c.says) {
 			t.Errorf("case %d: got %v, want %v with %q", i, err, c.kind, c.says)
 		}
 	}

@@ -50,7 +50,8 @@ func TestIDOf(t *testing.T) {
 func TestASchemaComesBackAsItWasGiven(t *testing.T) {
 	store, s := newStore(), Schema{External, []byte{0, 0xff}, map[string]string{"": "", "a": "\xff"}}
 	wantVersion(t, NewRegistry(store), s, 0)
-	if got, err := NewRegistry(store).Get(t.Context(), topic, Latest); err != nil || !reflect.DeepEqual(got.Schema, s) || got.Timestamp == 0 {
+	got, err := NewRegistry(store).Get(t.Context(), topic, Latest)
+	if err != nil || !reflect.DeepEqual(got.Schema, s) || got.Timestamp == 0 {
 		t.Error(got, err)
 	}
 }
@@ -58,7 +59,8 @@ func TestASchemaComesBackAsItWasGiven(t *testing.T) {
 // Fingerprints are stored. With other ones, every producer would add its schema again after an upgrade.
 func TestFingerprintsDoNotChange(t *testing.T) {
 	d, err := parse(user("a ['null','R'],'default':null", "b "+array(enum("n.E", "'A'")), "c "+fixed("F", 2)+",'x':[1,1.5,true]"), 0)
-	if must(t, err); d.fingerprint != "4-d72e17e68609c7d4d2fe9c44658439a27bfc730dce60bdf1d4ef4774396aa3cb" {
+	must(t, err)
+	if d.fingerprint != "4-d72e17e68609c7d4d2fe9c44658439a27bfc730dce60bdf1d4ef4774396aa3cb" {
 		t.Error(d.fingerprint)
 	}
 }
@@ -106,7 +108,8 @@ func TestDeleteNamespaceLeavesOthers(t *testing.T) {
 func TestCostDoesNotGrowWithVersions(t *testing.T) {
 	store := newStore()
 	r := NewRegistry(store)
-	if wantDeleted(t, r, true, -1); store.cost != (cost{reads: 1}) {
+	wantDeleted(t, r, true, -1)
+	if store.cost != (cost{reads: 1}) {
 		t.Errorf("deleting no schema: %+v", store.cost)
 	}
 	cold := func() cost {
@@ -135,7 +138,8 @@ func TestRacingProducersGetOneVersionForEachSchema(t *testing.T) {
 	for i := range versions {
 		wg.Go(func() {
 			var err error
-			if versions[i], err = registries[i/schemas%2].Register(t.Context(), topic, numbered(i%schemas), FullTransitive); err != nil {
+			versions[i], err = registries[i/schemas%2].Register(t.Context(), topic, numbered(i%schemas), FullTransitive)
+			if err != nil {
 				t.Error(err)
 			}
 		})
@@ -186,7 +190,8 @@ func faulty(store *testStore, fault func(n int, apply func()) bool) *Registry {
 
 func (s *faultyStore) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
 	var outcome metadata.Outcome
-	if s.n++; s.fault(s.n, func() { outcome, _ = s.machine.Apply(txn) }) {
+	s.n++
+	if s.fault(s.n, func() { outcome, _ = s.machine.Apply(txn) }) {
 		done(outcome, nil)
 	} else {
 		done(metadata.Outcome{}, errors.New("no answer"))
@@ -214,7 +219,8 @@ func TestACommitWithoutAnAnswerCountsOnce(t *testing.T) {
 					if n == unanswered+1 && applied == "before the next" {
 						late()
 					}
-					if late = apply; n != unanswered || applied == "at once" {
+					late = apply
+					if n != unanswered || applied == "at once" {
 						apply()
 					}
 					return n != unanswered
@@ -235,7 +241,8 @@ func TestARetriedDeletionSparesTheNextSchema(t *testing.T) {
 	other := NewRegistry(store)
 	wantVersion(t, other, numbered(0), 0)
 	wantDeleted(t, faulty(store, func(n int, apply func()) bool {
-		if apply(); n == 1 {
+		apply()
+		if n == 1 {
 			wantVersion(t, other, numbered(1), 0)
 		}
 		return n != 1

@@ -53,5 +53,7 @@ func (s Strategy) forProducer() rule {
 }
 
 func (s Strategy) forConsumer() rule {
-	return rule{strategy: s, backward: true, forward: s == FullTransitive, transitive: s == BackwardTransitive || s == FullTransitive}
+	return rule{
+		strategy: s, backward: true, forward: s == FullTransitive, transitive: s == BackwardTransitive || s == FullTransitive,
+	}
 }

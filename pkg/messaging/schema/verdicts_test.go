@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-var askPulsar = flag.Bool("pulsar", false, "ask the Pulsar on 127.0.0.1:6650 and :8080 for the verdicts that "+verdictFile+" lacks")
+var askPulsar = flag.Bool("pulsar", false,
+	"ask the Pulsar on 127.0.0.1:6650 and :8080 for the verdicts that "+verdictFile+" lacks")
 
 const (
 	verdictFile   = "testdata/pulsar-4.2.4.txt"

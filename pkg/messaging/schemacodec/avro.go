@@ -88,7 +88,8 @@ func fullName(name, namespace string) string {
 
 func (f *avroFormat) decode(payload []byte) ([]byte, error) {
 	r := avroReader{rest: payload}
-	if r.value(f.root, 0); r.err == nil && len(r.rest) > 0 {
+	r.value(f.root, 0)
+	if r.err == nil && len(r.rest) > 0 {
 		return nil, fmt.Errorf("%d bytes are left over", len(r.rest))
 	}
 	return r.json, r.err

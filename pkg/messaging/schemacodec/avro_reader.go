@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// avroReader writes Avro's binary form as JSON. The library would build the whole value first, in memory that neither the payload nor
-// the schema bounds, and would lose the order of a map. After the first error nothing more is read.
+// avroReader writes Avro's binary form as JSON. The library would build the whole value first, in memory that neither the payload
+// nor the schema bounds, and would lose the order of a map. After the first error nothing more is read.
 type avroReader struct {
 	rest, json []byte
 	err        error
@@ -98,7 +98,8 @@ func (r *avroReader) blocks(t *avroType, brackets string, depth int) {
 			r.long() // the bytes of the block
 		}
 		for ; n > 0 && r.err == nil; n-- {
-			if r.separate(); t.Type == "map" {
+			r.separate()
+			if t.Type == "map" {
 				r.json = append(appendString(r.json, string(r.take(r.long()))), ':')
 			}
 			r.value(t.parts[0], depth+1)

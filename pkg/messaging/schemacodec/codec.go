@@ -29,7 +29,8 @@ var (
 	errShort       = errors.New("it ends too early")
 )
 
-// Schema is a schema in the terms of admin REST. The data of KEY_VALUE may be in the form of REST or in that of the binary protocol.
+// Schema is a schema in the terms of admin REST. The data of KEY_VALUE may be in the form of REST or in that of the binary
+// protocol.
 type Schema struct {
 	Type       string
 	Data       []byte

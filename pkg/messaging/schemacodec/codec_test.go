@@ -23,17 +23,26 @@ func avroOf(definition string) Schema { return Schema{Type: "AVRO", Data: []byte
 
 func nativeOf(m proto.Message) Schema {
 	d := m.ProtoReflect().Descriptor()
-	set, _ := proto.Marshal(&descriptorpb.FileDescriptorSet{File: []*descriptorpb.FileDescriptorProto{protodesc.ToFileDescriptorProto(d.ParentFile())}})
-	data, _ := json.Marshal(map[string]any{"fileDescriptorSet": set, "rootMessageTypeName": d.FullName(), "rootFileDescriptorName": d.ParentFile().Path()})
+	set, _ := proto.Marshal(&descriptorpb.FileDescriptorSet{
+		File: []*descriptorpb.FileDescriptorProto{protodesc.ToFileDescriptorProto(d.ParentFile())},
+	})
+	data, _ := json.Marshal(map[string]any{
+		"fileDescriptorSet": set, "rootMessageTypeName": d.FullName(), "rootFileDescriptorName": d.ParentFile().Path(),
+	})
 	return Schema{Type: "PROTOBUF_NATIVE", Data: data}
 }
 
 func pairOf(encoding, data string) Schema {
-	return Schema{"KEY_VALUE", []byte(data), map[string]string{"key.schema.type": "STRING", "value.schema.type": "AVRO", "kv.encoding.type": encoding}}
+	return Schema{
+		"KEY_VALUE", []byte(data), map[string]string{
+			"key.schema.type": "STRING", "value.schema.type": "AVRO", "kv.encoding.type": encoding,
+		},
+	}
 }
 
 func numbered() Schema {
-	return Schema{Type: "PROTOBUF", Properties: map[string]string{"__PARSING_INFO__": `[{"number":1,"name":"id","type":"SINT64","label":"LABEL_OPTIONAL"},
+	return Schema{Type: "PROTOBUF",
+		Properties: map[string]string{"__PARSING_INFO__": `[{"number":1,"name":"id","type":"SINT64","label":"LABEL_OPTIONAL"},
 		{"number":2,"name":"tags","type":"STRING","label":"LABEL_REPEATED"},{"number":7,"name":"inner","type":"MESSAGE","label":"LABEL_OPTIONAL"}]`}}
 }
 
@@ -73,14 +82,20 @@ func examples() []example {
 		{Schema{Type: "LOCAL_DATE"}, "ffffffffffffffff", `"1969-12-31"`},
 		{Schema{Type: "LOCAL_TIME"}, "000000003b9aca00", `"00:00:01"`},
 		{Schema{Type: "LOCAL_DATE_TIME"}, "0000000000000001 000000003b9aca00", `"1970-01-02T00:00:01"`},
-		{Schema{Type: "JSON", Data: []byte(order)}, hex.EncodeToString([]byte(`{"id":9007199254740993,"state":"NEW"}`)), `{"id":9007199254740993,"state":"NEW"}`},
+		{
+			Schema{Type: "JSON", Data: []byte(order)}, hex.EncodeToString([]byte(`{"id":9007199254740993,"state":"NEW"}`)),
+			`{"id":9007199254740993,"state":"NEW"}`,
+		},
 		{avroOf(order), "feffffffffffffffff01 020261 02 04000200 02 0200000000",
 			`{"id":9223372036854775807,"note":"a","state":"PAID","was":["NEW","PAID"],"next":{"id":1,"note":null,"state":"NEW","was":[],"next":null}}`},
 		{avroOf(`{"type":"map","values":"double"}`), "02 026b 000000000000f83f 00", `{"k":1.5}`},
 		{avroOf(`{"type":"fixed","name":"F","size":2}`), "41ff", `"Aÿ"`},
 		{avroOf(`{"type":"bytes","logicalType":"decimal","precision":6,"scale":2}`), "04 04d2", `12.34`},
 		{avroOf(`{"type":"long","logicalType":"timestamp-millis"}`), "d00f", `1000`},
-		{nativeOf(&descriptorpb.UninterpretedOption{}), "1a0161 20ffffffffffffffffff01", `{"identifier_value":"a","positive_int_value":"18446744073709551615"}`},
+		{
+			nativeOf(&descriptorpb.UninterpretedOption{}), "1a0161 20ffffffffffffffffff01",
+			`{"identifier_value":"a","positive_int_value":"18446744073709551615"}`,
+		},
 		{numbered(), "0803 120161 120162", `{"id":"-2","tags":["a","b"]}`},
 		{pairOf("INLINE", `{"key":"","value":{"type":"int"}}`), "00000001 6b 00000001 02", `{"key":"k","value":1}`},
 		{pairOf("INLINE", "\x00\x00\x00\x00\x00\x00\x00\x05\"int\""), "ffffffff 00000001 02", `{"key":null,"value":1}`},
@@ -93,7 +108,8 @@ func TestBothWays(t *testing.T) {
 		if text, err := c.Decode(Message{Value: unhex(e.payload)}); err != nil || string(text) != e.json {
 			t.Errorf("%s decodes to %s, %v; want %s", e.schema.Type, text, err, e.json)
 		}
-		if m, err := c.Encode([]byte("\ufeff " + e.json + "\r\n")); err != nil || !bytes.Equal(m.Value, unhex(e.payload)) || m.Key != nil {
+		if m, err := c.Encode([]byte("\ufeff " + e.json + "\r\n")); err != nil ||
+			!bytes.Equal(m.Value, unhex(e.payload)) || m.Key != nil {
 			t.Errorf("%s: %s encodes to %x, %v; want %s", e.schema.Type, e.json, m.Value, err, e.payload)
 		}
 	}
@@ -125,7 +141,9 @@ func TestWhatPeopleType(t *testing.T) {
 
 func TestProtobufFieldsWithoutNamesGoByNumber(t *testing.T) {
 	payload := Message{Value: unhex("0803 3a07 0a0161 1001 1002")}
-	for want, s := range map[string]Schema{`{"id":"-2","inner":{"1":"a","2":[1,2]}}`: numbered(), `{"1":3,"7":{"1":"a","2":[1,2]}}`: {Type: "PROTOBUF"}} {
+	for want, s := range map[string]Schema{
+		`{"id":"-2","inner":{"1":"a","2":[1,2]}}`: numbered(), `{"1":3,"7":{"1":"a","2":[1,2]}}`: {Type: "PROTOBUF"},
+	} {
 		if text, err := codecOf(t, s).Decode(payload); string(text) != want {
 			t.Errorf("%s, %v; want %s", text, err, want)
 		}
@@ -133,7 +151,9 @@ func TestProtobufFieldsWithoutNamesGoByNumber(t *testing.T) {
 }
 
 func TestTextThatIsRefused(t *testing.T) {
-	hugeDefault := fmt.Sprintf(`{"type":"array","items":{"type":"record","name":"R","fields":[{"name":"a","type":"string","default":%q}]}}`, strings.Repeat("x", 1<<20))
+	hugeDefault := fmt.Sprintf(
+		`{"type":"array","items":{"type":"record","name":"R","fields":[{"name":"a","type":"string","default":%q}]}}`,
+		strings.Repeat("x", 1<<20))
 	for _, c := range []struct {
 		schema     Schema
 		text, want string
@@ -152,7 +172,8 @@ func TestTextThatIsRefused(t *testing.T) {
 		{nativeOf(&descriptorpb.UninterpretedOption{}), `{"nome":1}`, "nome"},
 		{pairOf("INLINE", `{"key":"","value":{"type":"int"}}`), `{"key":1}`, "key: 1 is not a string"},
 	} {
-		if _, err := codecOf(t, c.schema).Encode([]byte(c.text)); !errors.Is(err, ErrPayload) || !strings.Contains(err.Error(), c.want) {
+		_, err := codecOf(t, c.schema).Encode([]byte(c.text))
+		if !errors.Is(err, ErrPayload) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s, %.40s: %v; want %s", c.schema.Type, c.text, err, c.want)
 		}
 	}
@@ -165,7 +186,9 @@ func TestPayloadsThatAreRefused(t *testing.T) {
 		if i == 0 {
 			second = doubling
 		}
-		doubling = fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"a_long_name_for_a_field","type":%s},{"name":"b","type":%s}]}`, i, doubling, second)
+		doubling = fmt.Sprintf(
+			`{"type":"record","name":"R%d","fields":[{"name":"a_long_name_for_a_field","type":%s},{"name":"b","type":%s}]}`,
+			i, doubling, second)
 	}
 	deep := structpb.NewNullValue()
 	for range MaxNesting {
@@ -188,7 +211,8 @@ func TestPayloadsThatAreRefused(t *testing.T) {
 		{Schema{Type: "JSON"}, []byte("{"), "not JSON"},
 		{Schema{Type: "JSON"}, make([]byte, MaxPayload+1), "8 MiB"},
 	} {
-		if d := codecOf(t, c.schema).Show(Message{Value: c.payload}, 30); !strings.Contains(d.Error, c.want) || d.Size != len(c.payload) || d.Encoding == AsJSON {
+		d := codecOf(t, c.schema).Show(Message{Value: c.payload}, 30)
+		if !strings.Contains(d.Error, c.want) || d.Size != len(c.payload) || d.Encoding == AsJSON {
 			t.Errorf("%s: %+v; want %s", c.schema.Type, d, c.want)
 		}
 	}

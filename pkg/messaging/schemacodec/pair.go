@@ -25,7 +25,8 @@ func parsePair(s Schema, withinPairs int) (format, error) {
 	var data Message
 	var shown pairJSON
 	err := json.Unmarshal(s.Data, &shown)
-	if data = (Message{shown.Key, shown.Value}); err != nil {
+	data = Message{shown.Key, shown.Value}
+	if err != nil {
 		if data, err = splitPair(s.Data); err != nil {
 			return nil, err
 		}
@@ -106,7 +107,8 @@ func (p *pair) encode(text []byte) (payload []byte, _ error) {
 func (p *pair) encodeParts(text []byte) (Message, error) {
 	var given pairJSON
 	d := json.NewDecoder(bytes.NewReader(text))
-	if d.DisallowUnknownFields(); d.Decode(&given) != nil || given.Key == nil && given.Value == nil {
+	d.DisallowUnknownFields()
+	if d.Decode(&given) != nil || given.Key == nil && given.Value == nil {
 		return Message{}, errors.New(`it must be {"key": …, "value": …}`)
 	}
 	part := func(f format, text []byte) ([]byte, error) {

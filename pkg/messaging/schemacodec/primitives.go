@@ -14,7 +14,8 @@ import (
 func primitive(name string) format {
 	const date, clock = time.DateOnly, "15:04:05.999999999"
 	return map[string]format{
-		"BOOLEAN": boolean{}, "INT8": integer(1), "INT16": integer(2), "INT32": integer(4), "INT64": integer(8), "FLOAT": float(4), "DOUBLE": float(8),
+		"BOOLEAN": boolean{}, "INT8": integer(1), "INT16": integer(2), "INT32": integer(4), "INT64": integer(8),
+		"FLOAT": float(4), "DOUBLE": float(8),
 		"DATE": epochMillis(), "TIME": epochMillis(), "TIMESTAMP": epochMillis(),
 		"INSTANT":         timeFormat{time.RFC3339Nano, []timePart{epochSecond, nanoOfSecond}},
 		"LOCAL_DATE":      timeFormat{date, []timePart{epochDay}},
@@ -60,7 +61,8 @@ func (boolean) encode(text []byte) ([]byte, error) {
 // signed reads a big-endian number of up to 8 bytes.
 func signed(b []byte) (n int64) {
 	for i, c := range b {
-		if n = n<<8 | int64(c); i == 0 {
+		n = n<<8 | int64(c)
+		if i == 0 {
 			n = int64(int8(c))
 		}
 	}
@@ -156,7 +158,9 @@ func (p timePart) of(t time.Time) int64 {
 }
 
 func (p timePart) addTo(t time.Time, n int64) time.Time {
-	return [...]time.Time{time.UnixMilli(n), time.Unix(n, 0), time.Unix(n*secondsADay, 0), t.Add(time.Duration(n)), t.Add(time.Duration(n))}[p]
+	return [...]time.Time{
+		time.UnixMilli(n), time.Unix(n, 0), time.Unix(n*secondsADay, 0), t.Add(time.Duration(n)), t.Add(time.Duration(n)),
+	}[p]
 }
 
 func (f timeFormat) decode(payload []byte) ([]byte, error) {

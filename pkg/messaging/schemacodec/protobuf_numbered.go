@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// numberedFormat is the schema PROTOBUF. Its definition is written as Avro's and so lacks the numbers of the fields. The Java client
-// lists those of the outermost message in a property; all other fields can be shown only by number, and cannot be encoded.
+// numberedFormat is the schema PROTOBUF. Its definition is written as Avro's and so lacks the numbers of the fields. The Java
+// client lists those of the outermost message in a property; all other fields can be shown only by number, and cannot be encoded.
 type numberedFormat struct {
 	named  *nativeFormat               // has the fields that are no messages
 	nested map[protowire.Number]string // the names of the others
@@ -41,7 +41,9 @@ func parseNumberedFields(properties map[string]string) (format, error) {
 		if field.Label == "LABEL_REPEATED" {
 			label = descriptorpb.FieldDescriptorProto_LABEL_REPEATED
 		}
-		root.Field = append(root.Field, &descriptorpb.FieldDescriptorProto{Name: &field.Name, Number: &field.Number, Type: &kind, Label: &label})
+		root.Field = append(root.Field, &descriptorpb.FieldDescriptorProto{
+			Name: &field.Name, Number: &field.Number, Type: &kind, Label: &label,
+		})
 	}
 	file := &descriptorpb.FileDescriptorProto{Name: new("schema.proto"), MessageType: []*descriptorpb.DescriptorProto{root}}
 	var err error
@@ -94,7 +96,8 @@ func byNumbers(message []byte, names map[protowire.Number]string, depth int) ([]
 		if size < 0 {
 			return nil, false
 		}
-		if repeated[number] = values[number] != nil; repeated[number] {
+		repeated[number] = values[number] != nil
+		if repeated[number] {
 			values[number] = append(values[number], ',')
 		} else {
 			order = append(order, number)

@@ -48,8 +48,8 @@ func (c *Codec) Show(m Message, maxBytes int) Data {
 	return Data{Encoding: AsJSON, Data: string(text), Size: len(m.Value)}.Cut(maxBytes)
 }
 
-// Show returns bytes without a schema as JSON if they are an object or an array, as text if they read as such, and else as base64.
-// nil is no value at all.
+// Show returns bytes without a schema as JSON if they are an object or an array, as text if they read as such, and else as
+// base64. nil is no value at all.
 func Show(payload []byte, maxBytes int) Data {
 	d := Data{Encoding: AsText, Size: len(payload)}
 	switch trimmed := bytes.TrimSpace(payload); {
@@ -67,7 +67,9 @@ func Show(payload []byte, maxBytes int) Data {
 
 // isText is false for control characters other than white space and the escape of colours: binary data is often valid UTF-8.
 func isText(payload []byte) bool {
-	return utf8.Valid(payload) && !bytes.ContainsFunc(payload, func(r rune) bool { return r < ' ' && !unicode.IsSpace(r) && r != '\x1b' })
+	return utf8.Valid(payload) && !bytes.ContainsFunc(payload, func(r rune) bool {
+		return r < ' ' && !unicode.IsSpace(r) && r != '\x1b'
+	})
 }
 
 // Cut keeps at most so many bytes, and no part of a character.

@@ -25,8 +25,8 @@ type AckRequest struct {
 	// AckSets, if not nil, has an element for each position: nil for the whole entry, else the messages of the batch
 	// that are not acknowledged as set bits.
 	AckSets [][]int64
-	// Txn, unless it is zero, is the transaction whose commit makes the acknowledgement count. For that, BatchSizes has the number of
-	// messages in each batch, or 0, and RepeatsEarlier says that AckSets repeat the client's earlier acknowledgements.
+	// Txn, unless it is zero, is the transaction whose commit makes the acknowledgement count. For that, BatchSizes has the number
+	// of messages in each batch, or 0, and RepeatsEarlier says that AckSets repeat the client's earlier acknowledgements.
 	Txn            txn.ID
 	BatchSizes     []int32
 	RepeatsEarlier bool

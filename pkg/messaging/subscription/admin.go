@@ -34,8 +34,8 @@ func (s *Subscription) FindInBacklog(n int64) (ledger.Position, error) {
 	return p, nil
 }
 
-// Analyze counts the unacknowledged messages from a position on. It stops after BacklogScanMaxEntries, or at the deadline. The topic
-// must be persistent.
+// Analyze counts the unacknowledged messages from a position on. It stops after BacklogScanMaxEntries, or at the deadline. The
+// topic must be persistent.
 func (s *Subscription) Analyze(from ledger.Position, deadline time.Time, done func(Analysis, error)) {
 	var result Analysis
 	s.managed.Scan(from, func(e ledger.Entry) bool {

@@ -15,7 +15,8 @@ const (
 	ackPoll        = 5 * time.Millisecond
 )
 
-// EndDispatch stops deliveries for good, and calls done when the consumers have acknowledged what they have got, or after a bounded wait.
+// EndDispatch stops deliveries for good, and calls done when the consumers have acknowledged what they have got, or after a
+// bounded wait.
 func (s *Subscription) EndDispatch(done func(error)) {
 	s.dispatcher.stopped = true
 	s.awaitAcks(time.Now().Add(longestAckWait), done)

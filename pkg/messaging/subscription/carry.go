@@ -38,7 +38,8 @@ func (s *Subscription) RewindToUncovered(judge Coverage, done func(error)) {
 	})
 }
 
-// AcknowledgeCovered acknowledges the covered entries of the backlog. done gets their number and the last of them when that is stored.
+// AcknowledgeCovered acknowledges the covered entries of the backlog. done gets their number and the last of them when that is
+// stored.
 func (s *Subscription) AcknowledgeCovered(judge Coverage, done func(entries int64, last ledger.Position, err error)) {
 	var entries int64
 	var last [1]ledger.Position

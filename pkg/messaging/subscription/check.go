@@ -67,7 +67,8 @@ func (k *keyDispatcher) check(cs []*Consumer) {
 	k.states.Each(func(h keyshared.Hash, state hashState) {
 		if state.Pending > 0 {
 			holders++
-			invariant.Assert(state.Holding == held[h], "hash %d has %d entries unacknowledged, %d are known", h, held[h].Pending, state.Pending)
+			invariant.Assert(state.Holding == held[h], "hash %d has %d entries unacknowledged, %d are known", h,
+				held[h].Pending, state.Pending)
 		}
 		q := state.Queue
 		if q == nil {

@@ -93,7 +93,8 @@ func (k *chunkTracker) unparkAll(c *Consumer, replay *replaySet) bool {
 
 func (k *chunkTracker) removeTo(p ledger.Position) {
 	for c, parked := range k.parked {
-		if parked.removeTo(p); parked.len() == 0 {
+		parked.removeTo(p)
+		if parked.len() == 0 {
 			delete(k.parked, c)
 		}
 	}
@@ -101,7 +102,8 @@ func (k *chunkTracker) removeTo(p ledger.Position) {
 
 // routeChunk assigns a chunk to the consumer of its message, or leaves it to be read again.
 func (d *dispatcher) routeChunk(e *ledger.Entry, info entryInfo) {
-	if m, ok := d.chunks.open[info.chunk.message]; ok && info.chunk.first && m.abandoned() { // any consumer may start the message again
+	m, ok := d.chunks.open[info.chunk.message]
+	if ok && info.chunk.first && m.abandoned() { // any consumer may start the message again
 		delete(d.chunks.open, info.chunk.message)
 		d.chunks.unparkAll(m.consumer, &d.replay)
 	}

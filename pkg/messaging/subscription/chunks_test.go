@@ -22,7 +22,9 @@ func TestRandomChunks(t *testing.T) {
 			defer close(done)
 			r := &chunkRun{t: t, rnd: rand.New(rand.NewPCG(uint64(seed), 3)), f: newFakeCursor()}
 			r.f.inline = seed%3 == 0
-			r.s = newTestSubscription(exec, Options{DispatcherMaxRoundRobinBatchSize: 1 + seed%2, MaxUnackedMessagesPerConsumer: seed % 5}, r.f)
+			r.s = newTestSubscription(exec, Options{
+				DispatcherMaxRoundRobinBatchSize: 1 + seed%2, MaxUnackedMessagesPerConsumer: seed % 5,
+			}, r.f)
 			r.run()
 		})
 		<-done
@@ -82,7 +84,8 @@ func (r *chunkRun) run() {
 		for w := &r.writing[i]; w.index < w.of; {
 			r.publish(w)
 		}
-		if a.sink.blocked = i == 0; a.sink.blocked { // it stalls for good, and gives back what it has
+		a.sink.blocked = i == 0
+		if a.sink.blocked { // it stalls for good, and gives back what it has
 			r.receive()
 			a.c.Redeliver(nil)
 			clear(a.has)
@@ -95,8 +98,10 @@ func (r *chunkRun) run() {
 			r.s.dispatcher.loop.resume()
 		}
 	}
-	if r.assembled != r.begun || r.f.owner.refs.Load() != 0 || len(r.s.dispatcher.chunks.open)+len(r.s.dispatcher.chunks.parked) != 0 {
-		r.t.Errorf("%d of %d messages, %d payloads retained, left: %+v", r.assembled, r.begun, r.f.owner.refs.Load(), r.s.dispatcher.chunks)
+	if r.assembled != r.begun || r.f.owner.refs.Load() != 0 ||
+		len(r.s.dispatcher.chunks.open)+len(r.s.dispatcher.chunks.parked) != 0 {
+		r.t.Errorf("%d of %d messages, %d payloads retained, left: %+v", r.assembled, r.begun, r.f.owner.refs.Load(),
+			r.s.dispatcher.chunks)
 	}
 }
 
@@ -134,7 +139,8 @@ func (r *chunkRun) receive() {
 		if len(a.has[p.message]) != p.index || a.c.permits() < 0 {
 			r.t.Errorf("%+v came after %d chunks, and left %d permits", p, len(a.has[p.message]), a.c.permits())
 		}
-		if a.has[p.message] = append(a.has[p.message], at); p.index == p.of-1 {
+		a.has[p.message] = append(a.has[p.message], at)
+		if p.index == p.of-1 {
 			r.assembled++
 			a.c.Ack(AckRequest{Positions: a.has[p.message]})
 		}

@@ -18,7 +18,8 @@ type deliveryCounters struct {
 type firstAndLast struct{ first, last int64 }
 
 func (m *firstAndLast) record(now time.Time) {
-	if m.last = now.UnixMilli(); m.first == 0 {
+	m.last = now.UnixMilli()
+	if m.first == 0 {
 		m.first = m.last
 	}
 }

@@ -19,7 +19,9 @@ func TestDelayHeap(t *testing.T) {
 		var all []delayedEntry
 		for range 3000 {
 			if r.IntN(3) > 0 || len(h) == 0 {
-				e := delayedEntry{r.Uint64N(50)<<16 | r.Uint64N(9), ledger.Position{Ledger: ledger.ID(r.IntN(3)), Entry: ledger.EntryID(r.IntN(1000))}}
+				e := delayedEntry{
+					r.Uint64N(50)<<16 | r.Uint64N(9), ledger.Position{Ledger: ledger.ID(r.IntN(3)), Entry: ledger.EntryID(r.IntN(1000))},
+				}
 				h.push(e)
 				all = append(all, e)
 				continue

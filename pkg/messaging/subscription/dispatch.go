@@ -95,7 +95,8 @@ func (d *dispatcher) announceReplays() {
 	}
 }
 
-// route assigns an entry to a consumer, leaves it to be read again, or skips it: a marker, or a key that the consumer filters out.
+// route assigns an entry to a consumer, leaves it to be read again, or skips it: a marker, or a key that the consumer filters
+// out.
 func (d *dispatcher) route(e *ledger.Entry, info entryInfo) {
 	if info.marker {
 		e.Payload.Release()

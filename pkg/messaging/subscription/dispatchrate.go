@@ -61,7 +61,8 @@ func (r *dispatchRateLimiter) throttled() bool {
 	case r.timer.Running():
 		return true
 	}
-	if r.exempt = r.backlogOnly && !r.hasUnread(); r.exempt {
+	r.exempt = r.backlogOnly && !r.hasUnread()
+	if r.exempt {
 		return false
 	}
 	now := time.Now()

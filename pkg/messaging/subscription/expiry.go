@@ -21,7 +21,8 @@ func (s *Subscription) ExpireBacklog(p ledger.Position, done func(moved bool, er
 	s.ExpireTo(p, func(err error) { done(true, err) })
 }
 
-// Evict skips the entries up to to, if the backlog begins at within or before it. done gets their number. The quota is for the log.
+// Evict skips the entries up to to, if the backlog begins at within or before it. done gets their number. The quota is for the
+// log.
 func (s *Subscription) Evict(within, to ledger.Position, quota int64, done func(entries int64, err error)) {
 	if left := s.Backlog(); left.Entries == 0 || within.Less(left.First) {
 		done(0, nil)

@@ -51,7 +51,8 @@ func TestNextActive(t *testing.T) {
 		count[want]++
 		part := fmt.Sprint("persistent://public/default/p-partition-", i)
 		same(t, part, active(Options{}, part, i, names...), names[i%5])
-		same(t, part+" on the ring", active(Options{ActiveConsumerFailoverConsistentHashing: true}, part, i, names...), ringOracle(part, names))
+		same(t, part+" on the ring", active(Options{ActiveConsumerFailoverConsistentHashing: true}, part, i, names...),
+			ringOracle(part, names))
 	}
 	for _, n := range names {
 		if count[n] < 30 {

@@ -377,7 +377,9 @@ func (l fakeLog) LastReadable() ledger.Position { return l.f.at(len(l.f.log) - 1
 func newTestSubscription(exec *executor.Executor, o Options, f *fakeCursor) *Subscription {
 	o.EnsureDefaults()
 	log, names := fakeLog{f: f}, 0
-	env := &Env{Topic: fakeTopic{}, Partition: -1, Log: log, LastConfirmed: log.LastReadable, Metrics: topicstats.NoMetrics(), Logger: discard}
+	env := &Env{
+		Topic: fakeTopic{}, Partition: -1, Log: log, LastConfirmed: log.LastReadable, Metrics: topicstats.NoMetrics(), Logger: discard,
+	}
 	env.NewName = func() string {
 		names++
 		return fmt.Sprint("test-", names)

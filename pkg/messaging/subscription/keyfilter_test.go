@@ -25,7 +25,11 @@ func TestReaderOfKeyRanges(t *testing.T) {
 	defer exec.Close()
 	exec.PostFunc(func() {
 		defer close(done)
-		request := Request{Sink: sink, Keys: keyshared.Policy{Sticky: true}, KeyRanges: []keyshared.Range{{Start: 0, End: 9999}, {Start: 50_000, End: 65_535}}}
+		request := Request{
+			Sink: sink, Keys: keyshared.Policy{Sticky: true}, KeyRanges: []keyshared.Range{
+				{Start: 0, End: 9999}, {Start: 50_000, End: 65_535},
+			},
+		}
 		newTestSubscription(exec, Options{}, f).Connect(request, func(c *Consumer, _ error) { c.Flow(uint32(len(want))) })
 		for more := true; more; {
 			more = f.complete()

@@ -50,8 +50,8 @@ func (o *keyOracle) left(r *randomRun, h keyshared.Hash) []int {
 	return entries
 }
 
-// delivered checks that every earlier entry of the key, unless one of the two has a time of delivery, is acknowledged, or unacknowledged at the same consumer, and that
-// the key is unacknowledged at no other.
+// delivered checks that every earlier entry of the key, unless one of the two has a time of delivery, is acknowledged, or
+// unacknowledged at the same consumer, and that the key is unacknowledged at no other.
 func (o *keyOracle) delivered(r *randomRun, m *model, entry int) {
 	if r.policy.OutOfOrder {
 		return
@@ -79,7 +79,8 @@ func (o *keyOracle) delivered(r *randomRun, m *model, entry int) {
 // key that is nowhere, the key is held by nobody but its owner, and the owner can take something.
 func (o *keyOracle) stalled(r *randomRun) int {
 	k := r.d.keys
-	if k == nil || len(r.d.reader.replaying) > 0 || r.d.reader.retry.Running() || r.d.loop.yielded || k.drainTimer.Running() || r.d.rates.waiting() || r.s.ended {
+	if k == nil || len(r.d.reader.replaying) > 0 || r.d.reader.retry.Running() || r.d.loop.yielded || k.drainTimer.Running() ||
+		r.d.rates.waiting() || r.s.ended {
 		return -1
 	}
 	for h := range o.all {

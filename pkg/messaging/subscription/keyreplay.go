@@ -80,7 +80,8 @@ func (k *keyDispatcher) lookAheadFull(consumers int) bool {
 
 // lookAheadLimit is how many entries may wait; 0: any number.
 func lookAheadLimit(o *Options, consumers int) int {
-	limit := minLimit(o.KeySharedLookAheadMsgInReplayThresholdPerConsumer*consumers, o.KeySharedLookAheadMsgInReplayThresholdPerSubscription)
+	limit := minLimit(o.KeySharedLookAheadMsgInReplayThresholdPerConsumer*consumers,
+		o.KeySharedLookAheadMsgInReplayThresholdPerSubscription)
 	if limit == 0 {
 		limit = minLimit(o.MaxUnackedMessagesPerConsumer*consumers, o.MaxUnackedMessagesPerSubscription)
 	}

@@ -9,8 +9,8 @@ import (
 // maxOffered bounds the entries on their way to a subscription that does not keep up.
 const maxOffered = 10_000
 
-// Offer sends the entries of a non-persistent topic to the subscription, which delivers them at once or drops them. It runs on the
-// topic's executor.
+// Offer sends the entries of a non-persistent topic to the subscription, which delivers them at once or drops them. It runs on
+// the topic's executor.
 func (s *Subscription) Offer(ops []managedledger.Op, at ledger.Position) {
 	if s.connected.Load() == 0 {
 		return

@@ -16,11 +16,12 @@ type Options struct {
 	DispatcherMaxReadSizeBytes       int // most bytes per read
 	DispatcherMaxRoundRobinBatchSize int // most entries to one consumer of a shared subscription before the next one's turn
 
-	DispatchRatePerTopic            ratelimit.Rate    // all subscriptions of a topic together
-	DispatchRatePerSubscription     ratelimit.Rate    // each subscription
-	DispatchRateOf                  *ratelimit.ByName // overrides that by name; never changed, only replaced
-	DispatchRatePerReplicator       ratelimit.Rate    // each replicator, to which the rates above do not apply
-	DispatchThrottlingOnlyOfBacklog bool              // dispatchThrottlingOnNonBacklogConsumerEnabled=false: no limit without a backlog
+	DispatchRatePerTopic        ratelimit.Rate    // all subscriptions of a topic together
+	DispatchRatePerSubscription ratelimit.Rate    // each subscription
+	DispatchRateOf              *ratelimit.ByName // overrides that by name; never changed, only replaced
+	DispatchRatePerReplicator   ratelimit.Rate    // each replicator, to which the rates above do not apply
+	// dispatchThrottlingOnNonBacklogConsumerEnabled=false: no limit without a backlog
+	DispatchThrottlingOnlyOfBacklog bool
 
 	MaxUnackedMessagesPerConsumer     int // shared subscriptions; -1: no limit
 	MaxUnackedMessagesPerSubscription int // shared subscriptions; -1: no limit
@@ -90,7 +91,8 @@ func (o *Options) Validate() error {
 		bounds.AtLeast("activeConsumerFailoverDelay", o.ActiveConsumerFailoverDelay, -1),
 		bounds.AtLeast("subscriptionKeySharedConsistentHashingReplicaPoints", o.SubscriptionKeySharedConsistentHashingReplicaPoints, 1),
 		bounds.AtLeast("keySharedLookAheadMsgInReplayThresholdPerConsumer", o.KeySharedLookAheadMsgInReplayThresholdPerConsumer, -1),
-		bounds.AtLeast("keySharedLookAheadMsgInReplayThresholdPerSubscription", o.KeySharedLookAheadMsgInReplayThresholdPerSubscription, -1),
+		bounds.AtLeast("keySharedLookAheadMsgInReplayThresholdPerSubscription",
+			o.KeySharedLookAheadMsgInReplayThresholdPerSubscription, -1),
 		bounds.AtLeast("keySharedPermitAllowanceBytes", o.KeySharedPermitAllowanceBytes, 0),
 		bounds.AtLeast("keySharedUnblockingInterval", o.KeySharedUnblockingInterval, -1),
 		bounds.AtLeast("delayedDeliveryTickTimeMillis", o.DelayedDeliveryTickTime, time.Millisecond),

@@ -43,7 +43,8 @@ func TestPendingSetIsAMap(t *testing.T) {
 				t.Fatalf("%v is %v, %v, want %v, %v; %d of %d", p, got, ok, want, has, s.len(), len(m))
 			}
 		}
-		if !maps.Equal(maps.Collect(s.all()), m) || !slices.Equal(s.positions(), slices.SortedFunc(maps.Keys(m), ledger.Position.Compare)) {
+		if !maps.Equal(maps.Collect(s.all()), m) ||
+			!slices.Equal(s.positions(), slices.SortedFunc(maps.Keys(m), ledger.Position.Compare)) {
 			t.Fatal("it holds something else")
 		}
 		for p := range m {

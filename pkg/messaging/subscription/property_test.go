@@ -19,12 +19,11 @@ import (
 )
 
 // TestRandomDispatch drives subscriptions with random joins, leaves, grants, acknowledgements, redeliveries, blocked
-// connections, failing reads, seeks, skips, publishes, times of delivery, rates, and a limit that it shares with others, and checks after each step what
-// subscription promises: permits conserved, unacknowledged never negative, nothing acknowledged delivered again, nothing
-// before its time, nothing
-// from before a seek, nothing to consumers that have left, order without gaps on Exclusive and Failover, order of each key on Key_Shared
-// and a key unacknowledged at one consumer at a time, no stall. At the end everything is acknowledged and nothing is
-// retained.
+// connections, failing reads, seeks, skips, publishes, times of delivery, rates, and a limit that it shares with others, and
+// checks after each step what subscription promises: permits conserved, unacknowledged never negative, nothing acknowledged
+// delivered again, nothing before its time, nothing from before a seek, nothing to consumers that have left, order without gaps
+// on Exclusive and Failover, order of each key on Key_Shared and a key unacknowledged at one consumer at a time, no stall. At the
+// end everything is acknowledged and nothing is retained.
 func TestRandomDispatch(t *testing.T) {
 	for seed := range seeds.Each(150) {
 		exec := executor.New("test")
@@ -88,7 +87,8 @@ func newRandomRun(t *testing.T, exec *executor.Executor, seed uint64) *randomRun
 	o := someOptions(rnd)
 	r := &randomRun{
 		t: t, rnd: rnd, f: f, s: newTestSubscription(exec, o, f),
-		acked: map[int]bool{}, once: map[int]bool{}, batch: map[int]int32{}, early: map[int]bool{}, delaying: rnd.IntN(2) == 0, keys: newKeyOracle(2 + rnd.IntN(30)),
+		acked: map[int]bool{}, once: map[int]bool{}, batch: map[int]int32{}, early: map[int]bool{}, delaying: rnd.IntN(2) == 0,
+		keys: newKeyOracle(2 + rnd.IntN(30)),
 	}
 	r.d = &r.s.dispatcher
 	r.shared = ratelimit.WithRate(nil, someRate(rnd))
@@ -565,7 +565,8 @@ func (r *randomRun) withinAllowance(m *model, permits int64) bool {
 	}
 	var entries, bytes int
 	for _, d := range m.sink.order[:m.seen] {
-		if taken -= int64(d.Messages); taken < 0 {
+		taken -= int64(d.Messages)
+		if taken < 0 {
 			entries, bytes = entries+1, bytes+len(r.f.log[d.Entry.Position.Entry])
 		}
 	}

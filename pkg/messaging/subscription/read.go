@@ -107,7 +107,8 @@ func (d *dispatcher) demand() ledger.Limits {
 		}
 	} else {
 		for _, c := range d.consumers {
-			if add(c); entries >= most {
+			add(c)
+			if entries >= most {
 				break
 			}
 		}

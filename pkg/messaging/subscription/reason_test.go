@@ -40,7 +40,8 @@ func (r *reasonRig) joinBy(kind Type, permits uint32, sink *fakeSink) (c *Consum
 	n := len(r.s.dispatcher.consumers)
 	r.s.Connect(Request{Type: kind, Durable: true, ConsumerID: uint64(n), ConsumerName: fmt.Sprint("c", n), Sink: sink},
 		func(got *Consumer, err error) {
-			if c = got; err != nil {
+			c = got
+			if err != nil {
 				r.t.Error(err)
 			}
 		})
@@ -77,7 +78,9 @@ func TestReasons(t *testing.T) {
 			r.join(Shared, 10)
 			r.publish("a", "b", "c")
 		}},
-		topicstats.ReasonUnackedSubscription: {Options{MaxUnackedMessagesPerSubscription: 2, DispatcherMaxReadBatchSize: 1}, func(r *reasonRig) {
+		topicstats.ReasonUnackedSubscription: {Options{
+			MaxUnackedMessagesPerSubscription: 2, DispatcherMaxReadBatchSize: 1,
+		}, func(r *reasonRig) {
 			r.join(Shared, 10)
 			r.publish("a", "b", "c")
 		}},
@@ -120,7 +123,9 @@ func TestReasons(t *testing.T) {
 			_, second := r.keysOf()
 			r.publish(second)
 		}},
-		topicstats.ReasonLookAhead: {Options{KeySharedLookAheadMsgInReplayThresholdPerConsumer: 1, DispatcherMaxReadBatchSize: 2}, func(r *reasonRig) {
+		topicstats.ReasonLookAhead: {Options{
+			KeySharedLookAheadMsgInReplayThresholdPerConsumer: 1, DispatcherMaxReadBatchSize: 2,
+		}, func(r *reasonRig) {
 			r.join(KeyShared, 100)
 			r.join(KeyShared, 0)
 			_, second := r.keysOf()

@@ -226,9 +226,12 @@ func (r *rig) subscribe(d *datadriven.TestData, name string) error {
 	var failed error
 	r.sub.Connect(Request{
 		Subscription: "sub", Type: types[kind], ConsumerID: r.ids, ConsumerName: name, PriorityLevel: int32(priority),
-		Durable: true, Sink: sink, Keys: keyshared.Policy{Sticky: d.HasArg("ranges"), OutOfOrder: d.HasArg("out-of-order")}, KeyRanges: ranges,
+		Durable: true, Sink: sink, Keys: keyshared.Policy{
+			Sticky: d.HasArg("ranges"), OutOfOrder: d.HasArg("out-of-order"),
+		}, KeyRanges: ranges,
 	}, func(c *Consumer, err error) {
-		if failed = err; err == nil {
+		failed = err
+		if err == nil {
 			r.sinks[name], r.consumers[name] = sink, c
 		}
 	})

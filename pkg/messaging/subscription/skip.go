@@ -26,8 +26,8 @@ func (s *Subscription) Skip(n int64, done func(error)) {
 	s.SkipTo(p, done)
 }
 
-// skippable returns p, or the read limit if p lies beyond it. Otherwise a transaction that commits would have lost some of its messages
-// before anybody could read them.
+// skippable returns p, or the read limit if p lies beyond it. Otherwise a transaction that commits would have lost some of its
+// messages before anybody could read them.
 func (s *Subscription) skippable(p ledger.Position) ledger.Position {
 	if last := s.dispatcher.lastReadable(); last.Less(p) && last.Less(s.lastConfirmed()) {
 		return last
@@ -54,8 +54,8 @@ func (d *dispatcher) removeSkipped(p ledger.Position) {
 	d.redeliveries.advance(p) // so that dispatch asks the cursor about the entries of a read in flight
 }
 
-// notePosition is called after something other than a consumer's acknowledgement has moved the subscription from a position. rewound
-// says that it has also forgotten the acknowledgements behind its new one.
+// notePosition is called after something other than a consumer's acknowledgement has moved the subscription from a position.
+// rewound says that it has also forgotten the acknowledgements behind its new one.
 func (s *Subscription) notePosition(before ledger.Position, rewound bool) {
 	if now := s.cursor.MarkDeleted(); now != before || rewound {
 		s.env.Topic.Moved(s.name, before, now, rewound)

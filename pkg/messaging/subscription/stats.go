@@ -14,10 +14,13 @@ import (
 // replicatorStats are those of a replicator's subscription.
 func (s *Subscription) replicatorStats(of *topicstats.Subscription) *topicstats.Replicator {
 	st := &topicstats.Replicator{
-		Outbound: true, ReplicationBacklog: of.MsgBacklog, BacklogSize: of.BacklogSize, ReplicationDelayInSeconds: max(0, of.BacklogAge),
-		MsgRateExpired: of.MsgRateExpired, MsgExpiredCount: of.MsgExpired,
+		Outbound: true, ReplicationBacklog: of.MsgBacklog, BacklogSize: of.BacklogSize,
+		ReplicationDelayInSeconds: max(0, of.BacklogAge),
+		MsgRateExpired:            of.MsgRateExpired, MsgExpiredCount: of.MsgExpired,
 	}
-	if why := of.BlockedOn; why != topicstats.ReasonUnacked && why != topicstats.ReasonReading && why != topicstats.ReasonNotWritable && why != topicstats.ReasonNoConsumers {
+	why := of.BlockedOn
+	if why != topicstats.ReasonUnacked && why != topicstats.ReasonReading && why != topicstats.ReasonNotWritable &&
+		why != topicstats.ReasonNoConsumers {
 		st.BlockedOn, st.WhyIdle = why, why.Text()
 	}
 	for _, c := range s.dispatcher.consumers {
@@ -36,7 +39,8 @@ func (s *Subscription) Stats(o topicstats.Options, done func(*topicstats.Subscri
 	}
 	s.backlog.readOldest(func(oldest int64) {
 		st := s.stats(time.Now(), o)
-		if st.EarliestMsgPublishTimeInBacklog = oldest; oldest == 0 {
+		st.EarliestMsgPublishTimeInBacklog = oldest
+		if oldest == 0 {
 			st.EarliestMsgPublishTimeInBacklog = -1
 		}
 		done(st)
@@ -101,7 +105,8 @@ func (s *Subscription) cursorStats(st *topicstats.Subscription, now time.Time, o
 		return
 	}
 	st.Cursor = s.managed.Activity()
-	st.NonContiguousDeletedMessagesRanges, st.LastMarkDeleteAdvancedTimestamp = st.Cursor.Ranges, topicstats.Millis(st.Cursor.MarkDeleted)
+	st.NonContiguousDeletedMessagesRanges, st.LastMarkDeleteAdvancedTimestamp = st.Cursor.Ranges,
+		topicstats.Millis(st.Cursor.MarkDeleted)
 	if !o.Brief {
 		st.NonContiguousDeletedMessagesRangesSerializedSize = s.managed.RangesSize()
 	}

@@ -32,8 +32,8 @@ type txnAcks struct {
 	// withheld are the entries of a Shared or Key_Shared subscription that were read, and are nowhere else in the dispatcher because
 	// all their messages are pending here.
 	withheld map[ledger.Position]keyshared.ReplayInfo
-	// paused says that the cursor was rewound while a cumulative acknowledgement is pending. Nothing is read until its end: the entries
-	// before it must not be delivered, and those after it would come too early if it is aborted.
+	// paused says that the cursor was rewound while a cumulative acknowledgement is pending. Nothing is read until its end: the
+	// entries before it must not be delivered, and those after it would come too early if it is aborted.
 	paused bool
 }
 
@@ -93,7 +93,8 @@ func (a *txnAcks) verify(c *Consumer, r *AckRequest) {
 	for _, set := range r.AckSets {
 		copied.AckSets = append(copied.AckSets, slices.Clone(set))
 	}
-	if a.waiting[id] = append(a.waiting[id], waitingAck{c, copied}); len(a.waiting[id]) > 1 {
+	a.waiting[id] = append(a.waiting[id], waitingAck{c, copied})
+	if len(a.waiting[id]) > 1 {
 		return
 	}
 	finish := func(err error) {
@@ -197,11 +198,13 @@ func (a *txnAcks) takeFromConsumer(c *Consumer, p ledger.Position) int64 {
 	}
 	left, deliverable := a.state.Deliverable(p, d.cursor.BatchAckSet(p))
 	n := had.messages - min(had.messages, ackSet(left).left(1<<30))
-	if had.messages -= n; deliverable {
+	had.messages -= n
+	if deliverable {
 		owner.pending.set(p, had)
 	} else {
 		owner.pending.remove(p)
-		if a.withheld[p] = (keyshared.ReplayInfo{Hash: had.hash}); d.keys != nil {
+		a.withheld[p] = keyshared.ReplayInfo{Hash: had.hash}
+		if d.keys != nil {
 			d.keys.release(had.hash)
 		}
 	}
@@ -260,7 +263,8 @@ func (a *txnAcks) commit(id txn.ID, acks []pendingack.Ack) error {
 	s, whole := a.sub, make([]ledger.Position, 0, len(acks))
 	holder, cumulative := a.state.Cumulative()
 	if holder == id {
-		if acks = append(slices.Clip(acks), cumulative); s.cursor.MarkDeleted().Less(cumulative.At.Preceding()) {
+		acks = append(slices.Clip(acks), cumulative)
+		if s.cursor.MarkDeleted().Less(cumulative.At.Preceding()) {
 			s.dispatcher.removeSkipped(cumulative.At.Preceding())
 			s.cursor.MarkDelete(cumulative.At.Preceding(), nil)
 		}
@@ -269,7 +273,8 @@ func (a *txnAcks) commit(id txn.ID, acks []pendingack.Ack) error {
 	for _, ack := range acks {
 		if len(ack.Left) > 0 {
 			left, err := s.cursor.DeleteBatchIndexes(ack.At, ack.Left)
-			if failed = cmp.Or(failed, err); err != nil || len(left) > 0 {
+			failed = cmp.Or(failed, err)
+			if err != nil || len(left) > 0 {
 				continue
 			}
 		}

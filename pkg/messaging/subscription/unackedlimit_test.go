@@ -89,7 +89,8 @@ func TestUnackedLimitOfTheBroker(t *testing.T) {
 		w.publish(1, 200)
 		same(t, "up to the limit", w.got(1), 40)
 		w.on(1, func() {
-			same(t, "reason", w.subs[1].stats(w.cs[1].ConnectedSince, topicstats.Options{}).WhyIdle, "too many unacknowledged messages in the broker")
+			same(t, "reason", w.subs[1].stats(w.cs[1].ConnectedSince, topicstats.Options{}).WhyIdle,
+				"too many unacknowledged messages in the broker")
 		})
 		w.publish(2, 30)
 		same(t, "a small one goes on, up to its share and the rest of a batch", w.got(2), 25)
@@ -108,7 +109,9 @@ func TestUnackedLimitOfTheBroker(t *testing.T) {
 // subscription, or with a seek, does not count any more.
 func TestUnackedLimitShare(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		w := newCrowded(t, 2, Options{MaxUnackedMessagesPerBroker: 100, DispatcherMaxReadBatchSize: 1, MaxUnackedMessagesPerSubscriptionOnBrokerBlocked: 0.2})
+		w := newCrowded(t, 2, Options{
+			MaxUnackedMessagesPerBroker: 100, DispatcherMaxReadBatchSize: 1, MaxUnackedMessagesPerSubscriptionOnBrokerBlocked: 0.2,
+		})
 		defer w.end()
 		w.publish(0, 79)
 		w.publish(1, 90)

@@ -64,7 +64,8 @@ func (s *producerSet) admitAccessMode(r *ProducerRequest, old *Producer) error {
 	case r.TopicEpoch>>ownerShift > uint64(s.ownerEpoch):
 		return fmt.Errorf("topic epoch %d was never given: %w", r.TopicEpoch, refusal.ErrBadRequest)
 	case r.TopicEpoch != 0 && r.TopicEpoch < s.topicEpoch:
-		return fmt.Errorf("%q on %s has epoch %d, another got %d: %w", r.Name, s.topicName, r.TopicEpoch, s.topicEpoch, refusal.ErrProducerFenced)
+		return fmt.Errorf("%q on %s has epoch %d, another got %d: %w", r.Name, s.topicName, r.TopicEpoch, s.topicEpoch,
+			refusal.ErrProducerFenced)
 	case others == 0:
 		return nil
 	case r.AccessMode == ProducerExclusiveWithFencing, s.exclusive != nil && r.TopicEpoch > s.topicEpoch:

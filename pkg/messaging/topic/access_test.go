@@ -94,7 +94,9 @@ func TestWaitForExclusive(t *testing.T) {
 		w.remove(a)
 		w.remove(a)
 		said("c")
-		equal(t, "alone", slices.Collect(func(yield func(string) bool) { w.on(func() { yield(w.topic.ExclusiveProducer()) }) }), []string{"c"})
+		equal(t, "alone", slices.Collect(func(yield func(string) bool) {
+			w.on(func() { yield(w.topic.ExclusiveProducer()) })
+		}), []string{"c"})
 		w.close() // answers d
 		said("d not")
 	})

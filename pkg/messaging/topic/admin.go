@@ -43,7 +43,9 @@ func (a *SubscriptionAdmin) NonDurable() (names []string) {
 
 // Properties gives done the properties of a subscription. It must not modify them.
 func (a *SubscriptionAdmin) Properties(name string, done func(map[string]string, error)) {
-	collectOne(a.subs, name, func(s *subscription.Subscription, done func(map[string]string, error)) { done(s.Properties(), nil) }, done)
+	collectOne(a.subs, name, func(s *subscription.Subscription, done func(map[string]string, error)) {
+		done(s.Properties(), nil)
+	}, done)
 }
 
 // SetProperties replaces all properties of a subscription.
@@ -63,12 +65,16 @@ func (a *SubscriptionAdmin) FindInBacklog(name string, n int64, done func(ledger
 		done(ledger.Position{}, err)
 		return
 	}
-	collectOne(a.subs, name, func(s *subscription.Subscription, done func(ledger.Position, error)) { done(s.FindInBacklog(n)) }, done)
+	collectOne(a.subs, name, func(s *subscription.Subscription, done func(ledger.Position, error)) {
+		done(s.FindInBacklog(n))
+	}, done)
 }
 
 // Analyze counts a subscription's unacknowledged messages from a position on. It stops after BacklogScanMaxEntries or the
 // given time.
-func (a *SubscriptionAdmin) Analyze(name string, from ledger.Position, within time.Duration, done func(subscription.Analysis, error)) {
+func (a *SubscriptionAdmin) Analyze(
+	name string, from ledger.Position, within time.Duration, done func(subscription.Analysis, error),
+) {
 	if err := a.subs.checkPersistent(); err != nil {
 		done(subscription.Analysis{}, err)
 		return

@@ -52,7 +52,8 @@ func (b *backlogged) consume() {
 func (b *backlogged) publish(n int, ago time.Duration) {
 	for range n {
 		md := &pulsarpb.MessageMetadata{
-			ProducerName: new("p"), SequenceId: new(b.next), PublishTime: new(uint64(time.Now().Add(-ago).UnixMilli())), NumMessagesInBatch: new(int32(5)),
+			ProducerName: new("p"), SequenceId: new(b.next), PublishTime: new(uint64(time.Now().Add(-ago).UnixMilli())),
+			NumMessagesInBatch: new(int32(5)),
 		}
 		empty, _ := entryformat.AppendSection(nil, md, nil)
 		data, _ := entryformat.AppendSection(nil, md, make([]byte, 1000-len(empty)))

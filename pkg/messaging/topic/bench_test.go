@@ -78,7 +78,8 @@ type nullSink struct {
 }
 
 func (s *nullSink) Receipts(rs []Receipt) {
-	if *s.left -= len(rs); *s.left == 0 {
+	*s.left -= len(rs)
+	if *s.left == 0 {
 		s.done <- struct{}{}
 	}
 }

@@ -29,8 +29,8 @@ type brokerEntryAppender struct {
 	free   []byte // what is left of it
 }
 
-// begin gets the memory for the entries of a batch that need a prefix, and reports whether all do. Otherwise only those of transactions
-// do, if the topic has any. end must follow when the log has retained them.
+// begin gets the memory for the entries of a batch that need a prefix, and reports whether all do. Otherwise only those of
+// transactions do, if the topic has any. end must follow when the log has retained them.
 func (a *brokerEntryAppender) begin(batch []Message, transactions bool) (all bool) {
 	if all = a.timestamp || a.index; !all && !transactions {
 		return false
@@ -95,10 +95,12 @@ func (a *brokerEntryAppender) kafkaEntry(m *Message, offset int64, stamp []byte)
 	})
 }
 
-// marker returns the entry that ends a transaction. It takes one index. If control names a producer, its body is Kafka's control batch.
+// marker returns the entry that ends a transaction. It takes one index. If control names a producer, its body is Kafka's control
+// batch.
 func (a *brokerEntryAppender) marker(e txn.End, stamp []byte, control txn.Producer, now int64) managedledger.Op {
 	index, markerType := a.next, int32(entryformat.MarkerAbort)
-	if a.next++; e.Commit {
+	a.next++
+	if e.Commit {
 		markerType = entryformat.MarkerCommit
 	}
 	var entry []byte
@@ -124,7 +126,8 @@ func (a *brokerEntryAppender) replicatedKafkaEntry(m *Message, offset int64) []b
 	_ = section.Parse(m.Payload.Data) // the front end has done that before
 	a.latest = max(a.latest, kafkabatch.LatestTime(section.Body, a.now))
 	return kafkabatch.AppendEntry(a.free, section.Body, kafkabatch.Stamp{
-		BaseOffset: offset, Now: int64(m.PublishTime), LatestTime: a.latest, LeaderEpoch: -1, Origin: replication.OriginFields(section.Metadata),
+		BaseOffset: offset, Now: int64(m.PublishTime), LatestTime: a.latest, LeaderEpoch: -1,
+		Origin: replication.OriginFields(section.Metadata),
 	})
 }
 

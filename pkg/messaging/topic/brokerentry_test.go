@@ -52,7 +52,8 @@ func TestIndexesOfMessages(t *testing.T) {
 				sent = append(sent, payload)
 				n = max(1, n)
 				batch = append(batch, Message{
-					Producer: p, SequenceID: sequence, HighestSequenceID: sequence + uint64(n) - 1, Messages: n, Payload: ledger.Payload{Data: payload},
+					Producer: p, SequenceID: sequence, HighestSequenceID: sequence + uint64(n) - 1, Messages: n,
+					Payload: ledger.Payload{Data: payload},
 				})
 				sequence += uint64(n)
 				next += uint64(n)

@@ -99,7 +99,8 @@ func (t *Topic) closeParts() {
 	t.termination.finish(ledger.Position{}, refusal.ErrNotReady)
 	t.publisher.abort()
 	t.producers.closeAll()
-	if t.countOffsetReads(); t.offsets != nil {
+	t.countOffsetReads()
+	if t.offsets != nil {
 		t.offsets.log.Close()
 	}
 	t.beginSummary()

@@ -44,7 +44,8 @@ func (t *CompactionTracker) Begin() (*managedledger.ManagedLedger, error) {
 	return m, err
 }
 
-// Suspend is Begin for a caller that rewrites the compacted ledger for another reason. It counts as no compaction. Resume may follow.
+// Suspend is Begin for a caller that rewrites the compacted ledger for another reason. It counts as no compaction. Resume may
+// follow.
 func (t *CompactionTracker) Suspend() (*managedledger.ManagedLedger, error) {
 	if t.busy() {
 		return nil, ErrCompacting
@@ -90,8 +91,8 @@ func (t *CompactionTracker) End(work topicstats.CompactionWork, err error) {
 	c.Work.Removed += work.Removed
 }
 
-// DueLimit is Limit for a compaction that nobody has asked for. With KafkaCompaction it leaves the active segment alone, as Kafka does.
-// Segments follow each other from the end of the last compaction on; each is closed by its size or by its age.
+// DueLimit is Limit for a compaction that nobody has asked for. With KafkaCompaction it leaves the active segment alone, as Kafka
+// does. Segments follow each other from the end of the last compaction on; each is closed by its size or by its age.
 func (t *CompactionTracker) DueLimit() ledger.Position {
 	limit, m := t.Limit(), t.managed
 	if !t.opts.KafkaCompaction {
@@ -122,8 +123,9 @@ func (t *CompactionTracker) horizon() ledger.Position {
 	return ledger.Earliest
 }
 
-// Due tells done whether more than CompactionThreshold bytes lie between the last compaction and DueLimit, or whether CompactionLag,
-// CompactedRetention or CompactedBytes asks for one. Without a threshold it applies CompactedRetention itself. done may run inline.
+// Due tells done whether more than CompactionThreshold bytes lie between the last compaction and DueLimit, or whether
+// CompactionLag, CompactedRetention or CompactedBytes asks for one. Without a threshold it applies CompactedRetention itself.
+// done may run inline.
 func (t *CompactionTracker) Due(done func(bool)) {
 	m, err := t.managedLedger()
 	if err != nil {
@@ -166,8 +168,8 @@ func (t *CompactionTracker) closeSegments(done func()) {
 	})
 }
 
-// Excess returns by how many bytes the compacted ledger alone is larger than CompactedBytes allows. It tolerates a tenth more, because
-// each compaction copies all that stays.
+// Excess returns by how many bytes the compacted ledger alone is larger than CompactedBytes allows. It tolerates a tenth more,
+// because each compaction copies all that stays.
 func (t *CompactionTracker) Excess() int64 {
 	most, c := t.opts.CompactedBytes, t.managed.Compacted()
 	if most <= 0 || c == nil || c.Entries < 2 || c.Bytes-most <= max(most/10, 2*c.Bytes/c.Entries) {
@@ -176,8 +178,8 @@ func (t *CompactionTracker) Excess() int64 {
 	return c.Bytes - most
 }
 
-// dropExpired deletes the compacted ledger of a topic that is no longer compacted, once all of it is older than CompactedRetention.
-// Until then the log after its horizon cannot be trimmed.
+// dropExpired deletes the compacted ledger of a topic that is no longer compacted, once all of it is older than
+// CompactedRetention. Until then the log after its horizon cannot be trimmed.
 func (t *CompactionTracker) dropExpired() {
 	keep, c := t.opts.CompactedRetention, t.managed.Compacted()
 	if keep > 0 && c != nil && !t.busy() && !t.managed.StoredBy(time.Now().Add(-keep)).Less(c.Horizon) {

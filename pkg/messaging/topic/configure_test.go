@@ -117,7 +117,8 @@ func TestConfigureRates(t *testing.T) {
 						<-time.After(3 * time.Second)
 						synctest.Wait()
 						n, _ := in.count()
-						if n -= before; int64(n) < rate*3*95/100 || int64(n) > rate*3*105/100+1 {
+						n -= before
+						if int64(n) < rate*3*95/100 || int64(n) > rate*3*105/100+1 {
 							t.Errorf("%d messages in three seconds of %d", n, rate)
 						}
 					}
@@ -235,7 +236,8 @@ func TestConfigureLimits(t *testing.T) {
 		_, err = w.subscribe(durable("other", w.sink()))
 		fails(t, "subscription", err, refusal.ErrNotAllowed)
 		w.configure(func(o *Options) {
-			o.MaxProducersPerTopic, o.Subscriptions.MaxConsumersPerSubscription, o.MaxSubscriptionsPerTopic, o.Subscriptions.MaxConsumersPerTopic = 4, 0, 2, 4
+			o.MaxProducersPerTopic, o.Subscriptions.MaxConsumersPerSubscription, o.MaxSubscriptionsPerTopic, o.Subscriptions.MaxConsumersPerTopic = 4,
+				0, 2, 4
 		})
 		w.mustProducer(ProducerRequest{ID: 7, Sink: w.sink()})
 		w.mustSubscribe(shared(subscription.Shared, 7, w.sink()))

@@ -84,7 +84,8 @@ func (w *world) sendDelayed(p *Producer, first uint64, after ...time.Duration) {
 
 func shared(kind subscription.Type, id uint64, in subscription.Sink) subscription.Request {
 	return subscription.Request{
-		Subscription: "s", Type: kind, Durable: true, Start: ledger.Earliest, ConsumerID: id, ConsumerName: fmt.Sprint("c", id), Sink: in,
+		Subscription: "s", Type: kind, Durable: true, Start: ledger.Earliest, ConsumerID: id,
+		ConsumerName: fmt.Sprint("c", id), Sink: in,
 	}
 }
 
@@ -101,7 +102,8 @@ func TestDelayedDelivery(t *testing.T) {
 			w.sendDelayed(p, 0, time.Hour, 3*time.Second, 0, 2*time.Second, -time.Second, 2*time.Second)
 			equal(t, "at once", in.sequences(), []uint64{2, 4})
 			st := w.stats().Subscriptions["s"]
-			if st.MsgDelayed != 4 || st.MsgBacklog != 6 || st.UnackedMessages != 2 || st.WhyIdle != "messages wait for their time of delivery" {
+			if st.MsgDelayed != 4 || st.MsgBacklog != 6 || st.UnackedMessages != 2 ||
+				st.WhyIdle != "messages wait for their time of delivery" {
 				t.Errorf("%+v", st)
 			}
 			<-time.After(2*time.Second - time.Millisecond)
@@ -206,7 +208,8 @@ func TestDelayedMessagesOverCrashes(t *testing.T) {
 					w.crash()
 				}
 			}
-			if st := w.stats().Subscriptions["s"]; len(acked) != messages || st.MsgBacklog != 0 || st.MsgDelayed != 0 || st.UnackedMessages != 0 {
+			st := w.stats().Subscriptions["s"]
+			if len(acked) != messages || st.MsgBacklog != 0 || st.MsgDelayed != 0 || st.UnackedMessages != 0 {
 				t.Errorf("seed %d: %d acknowledged, %+v", seed, len(acked), st)
 			}
 		})

@@ -1,5 +1,5 @@
-// Package topic is a topic that this broker owns: its life cycle, its producers, and the order in which their messages are stored.
-// It also opens and removes its subscriptions, which run on executors of their own (package subscription).
+// Package topic is a topic that this broker owns: its life cycle, its producers, and the order in which their messages are
+// stored. It also opens and removes its subscriptions, which run on executors of their own (package subscription).
 //
 //	broker: one batch per (loop turn, topic)
 //	   │ Publish
@@ -28,8 +28,8 @@
 //   - No message expires before its TTL, even if publish times are out of order.
 //   - A non-persistent topic stores nothing and promises only order (nonPersistentLog).
 //   - Kafka's offsets are dense when they are given out, and never change.
-//   - Nothing from the first message of an open transaction on is read, compacted or trimmed. A transaction takes no message after
-//     its end.
+//   - Nothing from the first message of an open transaction on is read, compacted or trimmed. A transaction takes no message
+//     after its end.
 //   - Closing or losing a topic closes its producers and consumers, never their connections.
 //
 // The methods of Topic and its parts run on the topic's executor. The package has no goroutines or locks.

@@ -47,7 +47,9 @@ func TestDispatchIsNotOnTheTopicsExecutor(t *testing.T) {
 					}
 				}
 				var sinks []*whereSink
-				for i, typ := range []subscription.Type{subscription.Exclusive, subscription.Failover, subscription.Shared, subscription.KeyShared} {
+				for i, typ := range []subscription.Type{
+					subscription.Exclusive, subscription.Failover, subscription.Shared, subscription.KeyShared,
+				} {
 					s := &whereSink{w.sink(), map[string]int{}}
 					sinks = append(sinks, s)
 					w.flow(w.mustSubscribe(subscription.Request{

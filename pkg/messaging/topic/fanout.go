@@ -12,11 +12,15 @@ import (
 
 // collect calls do for each subscription, then done with the results and the first error. A subscription that has ended
 // meanwhile has no result.
-func collect[T any](ss *subscriptionSet, subs []*subscription.Subscription, do func(*subscription.Subscription, func(T, error)), done func(map[*subscription.Subscription]T, error)) {
+func collect[T any](
+	ss *subscriptionSet, subs []*subscription.Subscription, do func(*subscription.Subscription, func(T, error)),
+	done func(map[*subscription.Subscription]T, error),
+) {
 	results, waiting := make(map[*subscription.Subscription]T, len(subs)), len(subs)+1
 	var failed error
 	finish := func() {
-		if waiting--; waiting == 0 {
+		waiting--
+		if waiting == 0 {
 			done(results, cmp.Or(ss.ready(), failed))
 		}
 	}
@@ -41,7 +45,9 @@ func collect[T any](ss *subscriptionSet, subs []*subscription.Subscription, do f
 }
 
 // collectOne is collect for the subscription with a name.
-func collectOne[T any](ss *subscriptionSet, name string, do func(*subscription.Subscription, func(T, error)), done func(T, error)) {
+func collectOne[T any](
+	ss *subscriptionSet, name string, do func(*subscription.Subscription, func(T, error)), done func(T, error),
+) {
 	var none T
 	missing := fmt.Errorf("%q of %s: %w", name, ss.topicName, refusal.ErrNoSubscription)
 	subs, err := ss.named(name)
@@ -58,7 +64,9 @@ func collectOne[T any](ss *subscriptionSet, name string, do func(*subscription.S
 }
 
 // forEach is collect without results.
-func (ss *subscriptionSet) forEach(subs []*subscription.Subscription, do func(*subscription.Subscription, func(error)), done func(error)) {
+func (ss *subscriptionSet) forEach(
+	subs []*subscription.Subscription, do func(*subscription.Subscription, func(error)), done func(error),
+) {
 	collect(ss, subs, func(s *subscription.Subscription, done func(struct{}, error)) {
 		do(s, func(err error) { done(struct{}{}, err) })
 	}, func(_ map[*subscription.Subscription]struct{}, err error) { done(err) })

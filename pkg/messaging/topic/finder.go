@@ -104,19 +104,21 @@ func (f *MessageFinder) FindIndex(index int64, done func(ledger.Position, error)
 		last, ok := entryformat.BrokerIndex(payload)
 		return !ok || last < uint64(index)
 	}
-	m.OpenCursor(cursor.Options{Name: f.names.Next(), Initial: ledger.Earliest, Executor: f.exec}, func(c *cursor.Cursor, err error) {
-		if err != nil {
-			done(ledger.Position{}, err)
-			return
-		}
-		last := m.LastConfirmed()
-		c.Bisect(0, precedes, func(p ledger.Position, err error) {
-			if c.Close(nil); err == nil && last.Less(p) {
-				err = fmt.Errorf("index %d: %w", index, refusal.ErrNoEntry)
+	m.OpenCursor(cursor.Options{Name: f.names.Next(), Initial: ledger.Earliest, Executor: f.exec},
+		func(c *cursor.Cursor, err error) {
+			if err != nil {
+				done(ledger.Position{}, err)
+				return
 			}
-			done(p, err)
+			last := m.LastConfirmed()
+			c.Bisect(0, precedes, func(p ledger.Position, err error) {
+				c.Close(nil)
+				if err == nil && last.Less(p) {
+					err = fmt.Errorf("index %d: %w", index, refusal.ErrNoEntry)
+				}
+				done(p, err)
+			})
 		})
-	})
 }
 
 // LastMessage finds the last message that the topic's readers can get.
@@ -184,7 +186,8 @@ func (f *MessageFinder) lastMessageUpTo(last ledger.Position, n ledger.EntryID, 
 	}
 	found.Position = ledger.Earliest
 	f.managed.Scan(f.exec, from, func(e ledger.Entry) bool {
-		if entry := e.Payload.Data; !last.Less(e.Position) && !entryformat.IsMarker(entry) && f.judge(entry, e.Position) == txnbuffer.Committed {
+		entry := e.Payload.Data
+		if !last.Less(e.Position) && !entryformat.IsMarker(entry) && f.judge(entry, e.Position) == txnbuffer.Committed {
 			found.Position, found.BatchIndex = e.Position, entryformat.LastBatchIndex(entry)
 		}
 		return e.Position.Less(last)
@@ -199,13 +202,16 @@ func (f *MessageFinder) lastMessageUpTo(last ledger.Position, n ledger.EntryID, 
 
 // findBoundary finds the boundary before a position, or after it. done gets the entry that follows the boundary, how many of
 // its messages lie before the boundary, and how many it has.
-func (f *MessageFinder) findBoundary(at MessagePosition, after bool, done func(p ledger.Position, passed, of int32), failed func(error)) {
+func (f *MessageFinder) findBoundary(
+	at MessagePosition, after bool, done func(p ledger.Position, passed, of int32), failed func(error),
+) {
 	p, next := at.Position, at.Position
 	if p != ledger.Latest {
 		next.Entry++
 	}
 	cut := func(index, of int32) {
-		if index = min(index, of-1); after {
+		index = min(index, of-1)
+		if after {
 			index++
 		}
 		if index == of {

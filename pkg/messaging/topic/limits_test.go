@@ -13,7 +13,8 @@ import (
 // Too many consumers of a topic or of a subscription, and too many subscriptions, are refused; who leaves makes room.
 func TestLimits(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options.Subscriptions.MaxConsumersPerTopic, w.options.Subscriptions.MaxConsumersPerSubscription, w.options.MaxSubscriptionsPerTopic = 3, 2, 2
+		w.options.Subscriptions.MaxConsumersPerTopic, w.options.Subscriptions.MaxConsumersPerSubscription, w.options.MaxSubscriptionsPerTopic = 3,
+			2, 2
 		w.mustOpen()
 		join := func(sub string, id uint64) (*subscription.Consumer, error) {
 			r := shared(subscription.Shared, id, w.sink())
@@ -42,9 +43,15 @@ func TestLimits(t *testing.T) {
 		})
 		w.closeConsumer(cs[2])
 		refused("still too many of the subscription", "a", refusal.ErrTooManyConsumers)
-		fails(t, "wrong type", func() error { _, err := w.subscribe(durable("a", w.sink())); return err }(), refusal.ErrTooManyConsumers)
+		fails(t, "wrong type", func() error {
+			_, err := w.subscribe(durable("a", w.sink()))
+			return err
+		}(), refusal.ErrTooManyConsumers)
 		w.closeConsumer(cs[1])
-		fails(t, "wrong type", func() error { _, err := w.subscribe(durable("a", w.sink())); return err }(), refusal.ErrTypeMismatch)
+		fails(t, "wrong type", func() error {
+			_, err := w.subscribe(durable("a", w.sink()))
+			return err
+		}(), refusal.ErrTypeMismatch)
 		w.seek(cs[0], ledger.Earliest) // all are closed
 		fails(t, "unsubscribe", w.unsubscribe(UnsubscribeRequest{Subscription: "b"}), nil)
 		for i, sub := range []string{"a", "a", "c"} {

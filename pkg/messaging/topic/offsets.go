@@ -57,8 +57,11 @@ func (t *Topic) recoverOffsets(done func(error)) {
 	}
 	numbers.latest = max(numbers.latest, checkpoint.LatestTime)
 	o := &offsetTracker{managed: m, chunked: &t.kafka.Chunked, producers: producers, markers: checkpoint.Markers}
-	o.tail = offsetlog.Tail{Last: m.LastConfirmed(), End: int64(numbers.next), Stable: int64(numbers.next), LatestTime: numbers.latest}
-	if o.log, err = offsetlog.New(m, t.env.Subscriptions.For(t.fullName), o.tail); err != nil {
+	o.tail = offsetlog.Tail{
+		Last: m.LastConfirmed(), End: int64(numbers.next), Stable: int64(numbers.next), LatestTime: numbers.latest,
+	}
+	o.log, err = offsetlog.New(m, t.env.Subscriptions.For(t.fullName), o.tail)
+	if err != nil {
 		done(corrupt(err))
 		return
 	}
@@ -98,7 +101,8 @@ func (o *offsetTracker) stored(ops []managedledger.Op, first ledger.Position, tx
 	}
 	o.tail.LatestTime = int64(entryformat.BrokerEntryOf(last).LatestTime)
 	o.advance(txns)
-	if !o.saving && (o.entries >= checkpointEntries || o.bytes >= checkpointBytes || o.producers.Len() > 2*idempotence.MaxProducers) &&
+	if !o.saving &&
+		(o.entries >= checkpointEntries || o.bytes >= checkpointBytes || o.producers.Len() > 2*idempotence.MaxProducers) &&
 		o.managed.OffsetsInUse() {
 		o.saving = true
 		o.managed.SaveCheckpoint()
@@ -119,8 +123,8 @@ func (o *offsetTracker) advance(txns *txnbuffer.Buffer) {
 	o.log.Advance(o.tail)
 }
 
-// endOfMessages is the offset that a group commits when it has read everything. Most clients do not count the markers after the last
-// message, and their groups would seem to lag for ever.
+// endOfMessages is the offset that a group commits when it has read everything. Most clients do not count the markers after the
+// last message, and their groups would seem to lag for ever.
 func (o *offsetTracker) endOfMessages() int64 { return o.tail.End - o.markers }
 
 func (t *Topic) endOfMessages() int64 {
@@ -159,7 +163,8 @@ func (o *offsetTracker) note(entry []byte) {
 		o.markers++
 		return
 	}
-	if o.markers = 0; !entryformat.IsKafkaEntry(entry) {
+	o.markers = 0
+	if !entryformat.IsKafkaEntry(entry) {
 		return
 	}
 	if batch, ok := kafkabatch.Stored(entry); ok {
@@ -171,7 +176,9 @@ func (o *offsetTracker) note(entry []byte) {
 }
 
 func idempotentBatch(h *kafkabatch.Header, offset, now int64) idempotence.Batch {
-	return idempotence.Batch{Producer: h.ProducerID, Epoch: h.ProducerEpoch, Sequence: h.BaseSequence, Records: h.Records, Offset: offset, Time: now}
+	return idempotence.Batch{
+		Producer: h.ProducerID, Epoch: h.ProducerEpoch, Sequence: h.BaseSequence, Records: h.Records, Offset: offset, Time: now,
+	}
 }
 
 func (o *offsetTracker) checkpoint() ledgerlist.Checkpoint {

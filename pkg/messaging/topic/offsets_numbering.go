@@ -8,8 +8,8 @@ import (
 	"geminga/pkg/storage/ledger"
 )
 
-// ErrNotNumbered says that a topic has messages from before it had offsets. The broker counts them while the topic serves, stores the
-// result with ManagedLedger.BeginNumbering, and opens the topic again.
+// ErrNotNumbered says that a topic has messages from before it had offsets. The broker counts them while the topic serves, stores
+// the result with ManagedLedger.BeginNumbering, and opens the topic again.
 var ErrNotNumbered = errors.New("the topic's older messages have no offsets yet")
 
 // endNumbering counts the entries that have come since the broker's count, and gives the topic its offsets.

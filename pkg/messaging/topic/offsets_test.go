@@ -67,7 +67,9 @@ func (w *kafkaWorld) produce(batches ...[]byte) string {
 	defer w.conn.mu.Unlock()
 	var answers []string
 	for _, r := range w.conn.receipts {
-		names := map[error]string{nil: fmt.Sprint(r.Offset), refusal.OutOfSequence: "sequence", refusal.StaleEpoch: "epoch", ErrDropped: "dropped"}
+		names := map[error]string{
+			nil: fmt.Sprint(r.Offset), refusal.OutOfSequence: "sequence", refusal.StaleEpoch: "epoch", ErrDropped: "dropped",
+		}
 		answers = append(answers, names[r.Err])
 	}
 	w.conn.receipts = nil
@@ -121,7 +123,8 @@ func (w *kafkaWorld) consume(at offsetlog.Position, maxBytes int) (records []kaf
 			records = append(records, slices.DeleteFunc(got, func(r kafkatest.Record) bool { return r.Offset < at.Offset })...)
 		}
 		at = f.After(len(f.Entries))
-		if f.Release(); len(f.Entries) == 0 {
+		f.Release()
+		if len(f.Entries) == 0 {
 			return records, at
 		}
 	}
@@ -139,7 +142,8 @@ func (w *kafkaWorld) expectBounds(start, end int64) {
 		w.t.Fatalf("offsets from %d to %d, want %d to %d", s, e, start, end)
 	}
 	for _, offset := range []int64{start - 1, end + 1} {
-		if f, err := w.read(offsetlog.Position{Offset: offset}, 1); !errors.Is(err, offsetlog.ErrOutOfRange) || f.Start != start || f.End != end {
+		f, err := w.read(offsetlog.Position{Offset: offset}, 1)
+		if !errors.Is(err, offsetlog.ErrOutOfRange) || f.Start != start || f.End != end {
 			w.t.Fatalf("offset %d: %+v, %v", offset, f, err)
 		}
 	}
@@ -275,10 +279,12 @@ func TestReleasedBuildsRefuseATopicOnceKafkaUsesIt(t *testing.T) {
 		}
 		w.mustOpen()
 		w.send(w.mustProducer(ProducerRequest{Sink: w.sink()}), 0)
-		if _, _, err := w.producer(ProducerRequest{Sink: w.sink(), Kafka: true}); !errors.Is(err, ErrNoOffsets) || decodeAsReleased() != nil {
+		_, _, err := w.producer(ProducerRequest{Sink: w.sink(), Kafka: true})
+		if !errors.Is(err, ErrNoOffsets) || decodeAsReleased() != nil {
 			t.Errorf("before OpenOffsets: %v, %v", err, decodeAsReleased())
 		}
-		if w.connect(); decodeAsReleased() == nil {
+		w.connect()
+		if decodeAsReleased() == nil {
 			t.Error("the list is accepted")
 		}
 	})
@@ -306,7 +312,9 @@ func TestTailingNeedsNoBookieAndCountsAsUse(t *testing.T) {
 	inKafkaWorld(t, func(w *kafkaWorld) {
 		w.start()
 		woken := 0
-		waiter, cancelled := offsetlog.Waiter{Wake: func() { woken++ }}, offsetlog.Waiter{Wake: func() { t.Error("woken after Cancel") }}
+		waiter, cancelled := offsetlog.Waiter{Wake: func() { woken++ }}, offsetlog.Waiter{
+			Wake: func() { t.Error("woken after Cancel") },
+		}
 		_, at := w.consume(offsetlog.Position{}, 1)
 		reads := w.cluster.Count(bookietest.Read)
 		for i := range 20 {
@@ -374,9 +382,20 @@ func TestIdempotentProducers(t *testing.T) {
 	a, b, c := sequencedBatch(1, 0, 0, 2), sequencedBatch(2, 3, 0, 1), sequencedBatch(1, 0, 2, 3)
 	for name, change := range map[string]func(w *kafkaWorld){
 		"nothing": func(*kafkaWorld) {},
-		"kill":    func(w *kafkaWorld) { w.crash(); w.start() },
-		"move":    func(w *kafkaWorld) { w.close(); w.start() },
-		"trim":    func(w *kafkaWorld) { w.truncate(); w.crash(); w.start(); w.expectBounds(6, 6) },
+		"kill": func(w *kafkaWorld) {
+			w.crash()
+			w.start()
+		},
+		"move": func(w *kafkaWorld) {
+			w.close()
+			w.start()
+		},
+		"trim": func(w *kafkaWorld) {
+			w.truncate()
+			w.crash()
+			w.start()
+			w.expectBounds(6, 6)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inKafkaWorld(t, func(w *kafkaWorld) {
@@ -388,7 +407,8 @@ func TestIdempotentProducers(t *testing.T) {
 				w.release()
 				w.expectAnswers("3 3 0")
 				change(w)
-				w.expectAnswers("0 2 3 sequence epoch 6", a, b, c, sequencedBatch(1, 0, 6, 1), sequencedBatch(2, 2, 1, 1), sequencedBatch(1, 0, 5, 1))
+				w.expectAnswers("0 2 3 sequence epoch 6", a, b, c, sequencedBatch(1, 0, 6, 1), sequencedBatch(2, 2, 1, 1),
+					sequencedBatch(1, 0, 5, 1))
 				if _, last, _ := w.producer(ProducerRequest{Name: "kafka", Sink: w.sink()}); last != -1 {
 					t.Errorf("Pulsar's deduplication knows sequence id %d", last)
 				}
@@ -434,7 +454,9 @@ func TestKillBetweenAppendAndAnswer(t *testing.T) {
 }
 
 func TestSubscriptionsGetKafkaBatchesConverted(t *testing.T) {
-	for _, kind := range []subscription.Type{subscription.Exclusive, subscription.Failover, subscription.Shared, subscription.KeyShared} {
+	for _, kind := range []subscription.Type{
+		subscription.Exclusive, subscription.Failover, subscription.Shared, subscription.KeyShared,
+	} {
 		inKafkaWorld(t, func(w *kafkaWorld) {
 			w.start()
 			w.produce(timedBatch(1, 2))

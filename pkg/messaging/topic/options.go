@@ -30,16 +30,18 @@ type Options struct {
 	CompactionThreshold int64 // bytes, see CompactionTracker.Due; 0: none
 	// TombstoneRetention replaces the broker's time for which compaction keeps tombstones, unless it is 0. Negative: no limit.
 	TombstoneRetention time.Duration
-	// CompactedRetention is the age at which compaction removes Kafka's records although they are the latest of their keys. 0: never.
+	// CompactedRetention is the age at which compaction removes Kafka's records although they are the latest of their keys. 0:
+	// never.
 	CompactedRetention time.Duration
 	// CompactionLag is the age at which a message makes a compaction due below CompactionThreshold. 0: never.
 	CompactionLag time.Duration
 	// CompactionDelay is the age below which compaction leaves a message alone.
 	CompactionDelay time.Duration
-	// CompactedBytes is the size beyond which compaction removes the oldest records although they are the latest of their keys. 0: none.
+	// CompactedBytes is the size beyond which compaction removes the oldest records although they are the latest of their keys. 0:
+	// none.
 	CompactedBytes int64
-	// KafkaCompaction says that the topic has cleanup.policy=compact. Kafka's consumers then read the compacted form, and a compaction
-	// that nobody has asked for takes only whole segments.
+	// KafkaCompaction says that the topic has cleanup.policy=compact. Kafka's consumers then read the compacted form, and a
+	// compaction that nobody has asked for takes only whole segments.
 	KafkaCompaction bool
 	// KafkaOnlyDeletes says that the topic has cleanup.policy=delete. Kafka's consumers then get nothing from the compacted ledger.
 	KafkaOnlyDeletes bool

@@ -39,7 +39,9 @@ func (s *lockedSink) sets() (out []string) {
 // TestPartsOfBatchesSurviveACrash: what has a receipt, individual or cumulative, does not come again from the next
 // owner; the rest does, with the set that says which messages it is. Without a receipt that is so after a clean close.
 func TestPartsOfBatchesSurviveACrash(t *testing.T) {
-	for _, kind := range []subscription.Type{subscription.Exclusive, subscription.Shared, subscription.Failover, subscription.KeyShared} {
+	for _, kind := range []subscription.Type{
+		subscription.Exclusive, subscription.Shared, subscription.Failover, subscription.KeyShared,
+	} {
 		inWorld(t, func(w *world) {
 			w.mustOpen()
 			p := w.mustProducer(ProducerRequest{ID: 7, Sink: w.sink()})
@@ -57,7 +59,9 @@ func TestPartsOfBatchesSurviveACrash(t *testing.T) {
 			fails(t, "parts", w.ack(c, subscription.AckRequest{
 				Positions: []ledger.Position{ds[1].Entry.Position, ds[2].Entry.Position}, AckSets: [][]int64{{0b0011}, nil},
 			}), nil)
-			fails(t, "less of it", w.ack(c, subscription.AckRequest{Positions: []ledger.Position{ds[1].Entry.Position}, AckSets: [][]int64{{0b1001}}}), nil)
+			fails(t, "less of it", w.ack(c, subscription.AckRequest{
+				Positions: []ledger.Position{ds[1].Entry.Position}, AckSets: [][]int64{{0b1001}},
+			}), nil)
 			w.crash()
 
 			w.mustOpen()
@@ -109,7 +113,9 @@ func TestWholeBatchesOnly(t *testing.T) {
 		<-time.After(2 * time.Second) // a failover consumer waits for its turn
 		ds := in.deliveries()
 		ack := func(kind subscription.AckType, i int, set int64) {
-			fails(t, "ack", w.ack(c, subscription.AckRequest{Type: kind, Positions: []ledger.Position{ds[i].Entry.Position}, AckSets: [][]int64{{set}}}), nil)
+			fails(t, "ack", w.ack(c, subscription.AckRequest{
+				Type: kind, Positions: []ledger.Position{ds[i].Entry.Position}, AckSets: [][]int64{{set}},
+			}), nil)
 		}
 		ack(subscription.AckIndividual, 0, 0b0011)
 		ack(subscription.AckIndividual, 0, 0b1100)

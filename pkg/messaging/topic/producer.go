@@ -26,7 +26,8 @@ type ProducerRequest struct {
 	Sink             Sink
 	// Kafka says that each payload is a record batch that has passed kafkabatch.Check. OpenOffsets must have succeeded.
 	Kafka bool
-	// Source is the cluster whose replicator it is, or "". Replication.Expect must have succeeded. No limit or access mode applies to it.
+	// Source is the cluster whose replicator it is, or "". Replication.Expect must have succeeded. No limit or access mode applies
+	// to it.
 	Source string
 }
 

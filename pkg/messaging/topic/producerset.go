@@ -64,7 +64,8 @@ func (s *producerSet) admit(r *ProducerRequest, limit int) error {
 
 // add registers the producer of an admitted request.
 func (s *producerSet) add(p *Producer, r *ProducerRequest) {
-	if p.out = s.outboxes[r.Sink]; p.out == nil {
+	p.out = s.outboxes[r.Sink]
+	if p.out == nil {
 		p.out = &outbox{sink: r.Sink}
 		s.outboxes[r.Sink] = p.out
 	}
@@ -95,7 +96,8 @@ func (s *producerSet) remove(p *Producer) {
 	if p.dedup != nil {
 		p.dedup.Disconnect()
 	}
-	if p.out.producers--; p.out.producers == 0 {
+	p.out.producers--
+	if p.out.producers == 0 {
 		delete(s.outboxes, p.out.sink)
 	}
 }

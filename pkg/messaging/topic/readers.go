@@ -10,7 +10,8 @@ import (
 )
 
 // A topic has two kinds of readers: its subscriptions, and Kafka's groups and fetchers. Whoever must know who reads asks the
-// functions in this file, which answer for both. Trimming has the cursors of the first kind, and asks Keeper.Readers for the second.
+// functions in this file, which answer for both. Trimming has the cursors of the first kind, and asks Keeper.Readers for the
+// second.
 
 // KafkaGroups are the groups that read a topic by Kafka's protocol.
 type KafkaGroups interface {
@@ -64,13 +65,14 @@ func (t *Topic) InUse() bool {
 	return t.producers.len() > 0 || t.subs.hasConsumers() || t.kafka != nil && t.kafka.InUse()
 }
 
-// isReadByOffset reports that somebody may have an offset in the topic. Kafka's clients can store one anywhere, as Flink and Spark do.
-// If the topic were deleted and made again, that offset would name another message.
+// isReadByOffset reports that somebody may have an offset in the topic. Kafka's clients can store one anywhere, as Flink and
+// Spark do. If the topic were deleted and made again, that offset would name another message.
 func (t *Topic) isReadByOffset() bool {
 	return t.kafka != nil && (t.managed.OffsetsInUse() || t.kafka.HasGroups())
 }
 
-// longestBacklog finds the durable subscription or the group whose backlog begins first. That backlog is both the largest and the oldest.
+// longestBacklog finds the durable subscription or the group whose backlog begins first. That backlog is both the largest and the
+// oldest.
 func (b *BacklogMonitor) longestBacklog(done func(reader string, first ledger.Position, found bool)) {
 	b.longestOfSubscriptions(func(name string, longest subscription.Backlog) {
 		if b.kafka == nil {

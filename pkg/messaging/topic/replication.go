@@ -21,7 +21,8 @@ import (
 // Replication is a topic's part in geo-replication: the subscriptions that its replicators read through, the replicated
 // subscriptions, and what comes from other clusters (replication_in.go). Its methods and every done run on the topic's executor.
 //
-// Its state is stored with every put of the ledger list, so it is fenced and deleted with that, and no entry after At is ever trimmed.
+// Its state is stored with every put of the ledger list, so it is fenced and deleted with that, and no entry after At is ever
+// trimmed.
 type Replication struct {
 	// OnMarker, if set, gets the markers of other clusters, each when the entries that came before it are stored.
 	OnMarker func(from string, entry []byte)
@@ -72,7 +73,8 @@ func (r *Replication) recover(done func(error)) {
 		waiting := 1
 		finish := func(failed error) {
 			err = cmp.Or(err, failed)
-			if waiting--; waiting == 0 {
+			waiting--
+			if waiting == 0 {
 				done(err)
 			}
 		}
@@ -112,7 +114,8 @@ func (r *Replication) slot(cluster string) *slot {
 		return s
 	}
 	start := t.log.LastConfirmed()
-	if start.Entry++; t.opts.ReplicationFromEarliest {
+	start.Entry++
+	if t.opts.ReplicationFromEarliest {
 		start = ledger.Earliest
 	}
 	return t.subs.open(cursor.Options{Name: name, Durable: t.name.IsPersistent(), Initial: start,
@@ -134,8 +137,8 @@ func (r *Replication) nameFor(cluster string) string {
 	return name
 }
 
-// Subscribe connects the replicator to a cluster. It gets the entries as they are stored, and no limit of consumers applies to it.
-// done is as for Topic.Subscribe.
+// Subscribe connects the replicator to a cluster. It gets the entries as they are stored, and no limit of consumers applies to
+// it. done is as for Topic.Subscribe.
 func (r *Replication) Subscribe(cluster string, sink subscription.ReplicatorSink, done func(*subscription.Consumer, error)) {
 	if err := r.topic.ready(); err != nil {
 		done(nil, err)
@@ -163,7 +166,8 @@ func (r *Replication) Executor(cluster string) *executor.Executor {
 // Clusters returns those for which the topic keeps a backlog.
 func (r *Replication) Clusters() (clusters []string) {
 	for name, s := range r.topic.subs.slots {
-		if cluster, _ := naming.ClusterOfSubscription(name); s.sub.IsReplicator() {
+		cluster, _ := naming.ClusterOfSubscription(name)
+		if s.sub.IsReplicator() {
 			clusters = append(clusters, cluster)
 		}
 	}
@@ -275,8 +279,12 @@ func (r *Replication) subscription(name string) (*subscription.Subscription, err
 
 // Acknowledged gives done the position up to which each replicated subscription has acknowledged everything.
 func (r *Replication) Acknowledged(done func(map[string]ledger.Position)) {
-	subs := slices.DeleteFunc(r.topic.subs.list(false), func(s *subscription.Subscription) bool { return !r.state.Replicated[s.Name()] })
-	collect(&r.topic.subs, subs, func(s *subscription.Subscription, done func(ledger.Position, error)) { done(s.Acknowledged(), nil) },
+	subs := slices.DeleteFunc(r.topic.subs.list(false), func(s *subscription.Subscription) bool {
+		return !r.state.Replicated[s.Name()]
+	})
+	collect(&r.topic.subs, subs, func(s *subscription.Subscription, done func(ledger.Position, error)) {
+		done(s.Acknowledged(), nil)
+	},
 		func(marks map[*subscription.Subscription]ledger.Position, _ error) {
 			byName := make(map[string]ledger.Position, len(marks))
 			for s, p := range marks {
@@ -307,7 +315,8 @@ func (r *Replication) Follow(name string, to ledger.Position, done func(error)) 
 	case r.Last().Less(to):
 		done(fmt.Errorf("%w: %s is behind the last message, %s", refusal.ErrNoEntry, to, r.Last()))
 	default:
-		t.subs.forEach([]*subscription.Subscription{s}, func(s *subscription.Subscription, done func(error)) { s.SkipTo(to, done) }, done)
+		t.subs.forEach([]*subscription.Subscription{s},
+			func(s *subscription.Subscription, done func(error)) { s.SkipTo(to, done) }, done)
 	}
 }
 
@@ -323,5 +332,6 @@ func (t *Topic) checkNotReplicator(name string) error {
 }
 
 func errReplicators(name string) error {
-	return fmt.Errorf("the subscription %q is a replicator's, which comes and goes with the replication clusters: %w", name, refusal.ErrNotAllowed)
+	return fmt.Errorf("the subscription %q is a replicator's, which comes and goes with the replication clusters: %w", name,
+		refusal.ErrNotAllowed)
 }

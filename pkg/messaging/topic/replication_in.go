@@ -35,7 +35,8 @@ type inboundCounters struct {
 
 func (r *Replication) recoverSources(done func(error)) {
 	m, from := r.topic.managed, r.state.At
-	if r.state.At = m.LastConfirmed(); len(r.state.Sources) == 0 {
+	r.state.At = m.LastConfirmed()
+	if len(r.state.Sources) == 0 {
 		done(nil)
 		return
 	}
@@ -48,8 +49,8 @@ func (r *Replication) recoverSources(done func(error)) {
 	}, done)
 }
 
-// Expect must succeed before another cluster's replicator is added as a producer. It stores that the topic has a watermark for that
-// cluster, so that the next owner looks for its entries. log is the replicator's replication.KeyLog, or "".
+// Expect must succeed before another cluster's replicator is added as a producer. It stores that the topic has a watermark for
+// that cluster, so that the next owner looks for its entries. log is the replicator's replication.KeyLog, or "".
 func (r *Replication) Expect(cluster, log string, done func(error)) {
 	t, w := r.topic, r.state.Sources[cluster]
 	switch err := t.ready(); {
@@ -194,7 +195,8 @@ func (r *Replication) completed(f *inFlight, now time.Time) {
 // entriesStored counts n new entries of any producers, up to last.
 func (r *Replication) entriesStored(n int64, last ledger.Position) {
 	r.state.At = last
-	if r.unsaved += n; r.unsaved >= checkpointEntries && len(r.state.Sources) > 0 {
+	r.unsaved += n
+	if r.unsaved >= checkpointEntries && len(r.state.Sources) > 0 {
 		r.unsaved = 0
 		r.topic.managed.SaveCheckpoint()
 	}

@@ -24,7 +24,8 @@ func (r *Replication) addInbound(st *topicstats.Topic, now time.Time) {
 	}
 	for cluster, counts := range r.inbound {
 		s, in := of(cluster), counts.in.Read(now)
-		s.MsgRateIn, s.MsgThroughputIn, s.MsgInCount, s.BytesInCount, s.Duplicates = in.Rate, in.Throughput, in.Count, in.Bytes, counts.duplicates
+		s.MsgRateIn, s.MsgThroughputIn, s.MsgInCount, s.BytesInCount, s.Duplicates = in.Rate, in.Throughput, in.Count,
+			in.Bytes, counts.duplicates
 		if p := counts.producer; !p.removed {
 			s.InboundConnection, s.InboundConnectedSince = p.Address, p.ConnectedSince.Format(time.RFC3339Nano)
 		}

@@ -35,12 +35,13 @@ func (t *Topic) Truncate(done func(error)) {
 	done = t.untilClosed(done)
 	m.Roll(func() {
 		last, keep := m.LastConfirmed(), m.Stats().Current.ID
-		t.subs.forEach(t.subs.list(true), func(s *subscription.Subscription, done func(error)) { s.SkipTo(last, done) }, func(err error) {
-			if err != nil {
-				done(err)
-				return
-			}
-			m.DropCompacted(func() { t.dedup.SnapshotNow(func() { m.Truncate(keep, func() { done(nil) }) }) })
-		})
+		t.subs.forEach(t.subs.list(true),
+			func(s *subscription.Subscription, done func(error)) { s.SkipTo(last, done) }, func(err error) {
+				if err != nil {
+					done(err)
+					return
+				}
+				m.DropCompacted(func() { t.dedup.SnapshotNow(func() { m.Truncate(keep, func() { done(nil) }) }) })
+			})
 	})
 }

@@ -30,7 +30,9 @@ func (w *world) sendAt(p *Producer, times ...uint64) {
 		if at == 0 {
 			b = []byte("?")
 		}
-		batch = append(batch, Message{Producer: p, SequenceID: uint64(i), Messages: 1, PublishTime: at, Payload: ledger.Payload{Data: b}})
+		batch = append(batch, Message{
+			Producer: p, SequenceID: uint64(i), Messages: 1, PublishTime: at, Payload: ledger.Payload{Data: b},
+		})
 	}
 	w.on(func() { p.topic.Publish(batch, time.Now()) })
 }

@@ -25,8 +25,8 @@ type Receipt struct {
 
 // Sink is the connection of a producer, as a topic sees it. A front end implements it.
 //
-// Its methods are called on the executors of topics, several at once. They must not block, must not call back into the topic, and must
-// be harmless after the connection is gone. Two Sinks are the same connection exactly when they are equal (==).
+// Its methods are called on the executors of topics, several at once. They must not block, must not call back into the topic, and
+// must be harmless after the connection is gone. Two Sinks are the same connection exactly when they are equal (==).
 type Sink interface {
 	// Receipts are in order per producer. Each message that was given to Publish comes back here exactly once. The slice is reused
 	// after the call.

@@ -29,7 +29,8 @@ func (t *Topic) Stats(o topicstats.Options, done func(*topicstats.Topic)) {
 	}
 	waiting := 1
 	finish := func() {
-		if waiting--; waiting == 0 {
+		waiting--
+		if waiting == 0 {
 			st.MsgOutCounter, st.BytesOutCounter = t.subEnv.Out.Messages.Load(), t.subEnv.Out.Bytes.Load()
 			t.replication.addInbound(st, now)
 			t.addKafkaReaders(st, o, done)
@@ -39,7 +40,8 @@ func (t *Topic) Stats(o topicstats.Options, done func(*topicstats.Topic)) {
 		if sub.BlockedOn == topicstats.ReasonTransaction {
 			sub.SetBlocking(cmp.Or(sub.BlockedByTransaction, t.txns.oldest(now)))
 		}
-		if st.AddSubscription(name, sub); o.NoBacklogSize && t.name.IsPersistent() {
+		st.AddSubscription(name, sub)
+		if o.NoBacklogSize && t.name.IsPersistent() {
 			sub.BacklogSize = -1
 		}
 		finish()
@@ -75,10 +77,12 @@ func (t *Topic) ownStats(now time.Time) *topicstats.Topic {
 		AverageMsgSize: topicstats.Mean(in.Bytes, in.Count), MsgChunkPublished: t.publisher.counts.chunked,
 		StorageSize: log.Bytes, TopicCreationTimeStamp: log.CreatedAt, LastPublishTimeStamp: t.publisher.counts.lastPublish,
 		WaitingPublishers: len(t.producers.waiting), TopicEpoch: t.producers.topicEpoch, DeduplicationStatus: "Disabled",
-		Publishers: []topicstats.Publisher{}, Subscriptions: make(map[string]*topicstats.Subscription), Replication: map[string]*topicstats.Replicator{},
-		Ledger: log, PublishLatency: t.publisher.counts.latency, ProducerCount: t.producers.len(),
+		Publishers: []topicstats.Publisher{}, Subscriptions: make(map[string]*topicstats.Subscription),
+		Replication: map[string]*topicstats.Replicator{},
+		Ledger:      log, PublishLatency: t.publisher.counts.latency, ProducerCount: t.producers.len(),
 	}
-	if st.EndOffset = -1; t.offsets != nil {
+	st.EndOffset = -1
+	if t.offsets != nil {
 		st.EndOffset = t.offsets.endOfMessages()
 		st.GroupsSerial = t.env.Metrics.Serial(&t.offsets.serial)
 	}

@@ -84,7 +84,8 @@ func (ss *subscriptionSet) recover(done func(error)) {
 		s := ss.open(cursor.Options{Name: name, Durable: true, Initial: ledger.Latest})
 		s.waiting = append(s.waiting, func(err error) {
 			failed = cmp.Or(failed, err)
-			if missing--; missing == 0 {
+			missing--
+			if missing == 0 {
 				done(failed)
 			}
 		})

@@ -101,7 +101,10 @@ func (t *Topic) Enforce(done func(error)) {
 		step := steps[0]
 		steps = steps[1:]
 		if !t.subs.allOpen() { // an expired subscription keeps its ledgers until it is removed
-			t.exec.After(removalPoll, executor.Func(func() { steps = slices.Insert(steps, 0, step); next(nil) }))
+			t.exec.After(removalPoll, executor.Func(func() {
+				steps = slices.Insert(steps, 0, step)
+				next(nil)
+			}))
 			return
 		}
 		step(next)
@@ -109,7 +112,8 @@ func (t *Topic) Enforce(done func(error)) {
 	next(nil)
 }
 
-// resumePeriods continues the periods of inactivity that had begun before the topic was closed. The subscriptions have not run yet.
+// resumePeriods continues the periods of inactivity that had begun before the topic was closed. The subscriptions have not run
+// yet.
 func (t *Topic) resumePeriods() {
 	var before Summary
 	if t.managed == nil {
@@ -160,7 +164,8 @@ func (t *Topic) beginSummary() {
 func summarize(s *subscription.Subscription) SubscriptionSummary {
 	b := s.Backlog()
 	return SubscriptionSummary{
-		IdleSince: topicstats.Millis(s.IdleSince()), Backlog: b.Entries, BacklogBytes: b.Bytes, first: b.First, replicator: s.IsReplicator(),
+		IdleSince: topicstats.Millis(s.IdleSince()), Backlog: b.Entries, BacklogBytes: b.Bytes, first: b.First,
+		replicator: s.IsReplicator(),
 	}
 }
 
@@ -176,8 +181,10 @@ func (t *Topic) storeSummary() {
 			sub.OldestStored = topicstats.Millis(m.StoredAt(sub.first))
 			s.Subscriptions[name] = sub
 		}
-		if cluster, _ := naming.ClusterOfSubscription(name); sub.replicator {
-			if sub.IdleSince = 0; s.Replicators == nil {
+		cluster, _ := naming.ClusterOfSubscription(name)
+		if sub.replicator {
+			sub.IdleSince = 0
+			if s.Replicators == nil {
 				s.Replicators = map[string]SubscriptionSummary{}
 			}
 			s.Replicators[cluster] = sub
@@ -188,7 +195,8 @@ func (t *Topic) storeSummary() {
 	if t.offsets != nil {
 		s.EndOffset = t.offsets.endOfMessages()
 	}
-	if s.Uncompacted = s.Bytes; m.Compacted() != nil {
+	s.Uncompacted = s.Bytes
+	if m.Compacted() != nil {
 		s.Compacted, s.Uncompacted = true, m.BytesAfter(m.Compacted().Horizon)
 	}
 	if value, err := json.Marshal(s); err == nil && len(value) <= maxSummary {

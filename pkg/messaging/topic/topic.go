@@ -195,7 +195,8 @@ func Key(n naming.TopicName) string {
 	return metadata.TopicKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
 }
 
-// recover restores the deduplication state, the message index, the offsets, the transactions and the durable subscriptions, in that order.
+// recover restores the deduplication state, the message index, the offsets, the transactions and the durable subscriptions, in
+// that order.
 func (t *Topic) recover(done func(error)) {
 	steps := []func(func(error)){
 		t.recoverDedup, t.endNumbering, t.recoverIndex, t.recoverOffsets, t.txns.recover, t.subs.recover, t.replication.recover,
@@ -226,7 +227,9 @@ func (t *Topic) recoverDedup(done func(error)) {
 }
 
 func (t *Topic) recoverIndex(done func(error)) {
-	t.publisher.brokerEntry = brokerEntryAppender{timestamp: t.opts.AppendBrokerTimestamp, index: t.finder.indexed, offsets: t.hasOffsets()}
+	t.publisher.brokerEntry = brokerEntryAppender{
+		timestamp: t.opts.AppendBrokerTimestamp, index: t.finder.indexed, offsets: t.hasOffsets(),
+	}
 	last := t.log.LastConfirmed()
 	if !t.finder.indexed || t.managed == nil {
 		done(nil)

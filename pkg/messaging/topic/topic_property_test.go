@@ -225,7 +225,8 @@ func (r *topicRun) skip(expire bool) {
 	}
 	got, t := make(chan error, 1), r.w.topic
 	t.exec.PostFunc(func() {
-		if done := func(err error) { got <- err }; expire {
+		done := func(err error) { got <- err }
+		if expire {
 			t.Subscriptions().Expire("s", 0, done)
 		} else {
 			t.Subscriptions().Skip("s", 1<<62, done)

@@ -87,7 +87,8 @@ func (w *world) open() error {
 			Bookies: w.client, Store: w.client, Executor: w.pool.For("topic"), Epoch: w.epoch,
 			Cache: cache,
 		},
-		LedgerOptions: w.ledgers, Options: w.options, Subscriptions: subscriptions, Names: w.names, Unacked: w.unacked, Verify: w.verify,
+		LedgerOptions: w.ledgers, Options: w.options, Subscriptions: subscriptions, Names: w.names,
+		Unacked: w.unacked, Verify: w.verify,
 		Lost: func(_ *Topic, err error) { w.lost = append(w.lost, err) },
 	}
 	type result struct {

@@ -21,8 +21,8 @@ import (
 // pageReads is how many pages of aborted transactions a recovery reads at a time.
 const pageReads = 32
 
-// txnTracker connects a topic's txnbuffer.Buffer to its log. It writes the markers, moves the read limit, and is restored from the
-// snapshot in the ledger list and the entries after that. It runs on the topic's executor.
+// txnTracker connects a topic's txnbuffer.Buffer to its log. It writes the markers, moves the read limit, and is restored from
+// the snapshot in the ledger list and the entries after that. It runs on the topic's executor.
 type txnTracker struct {
 	topic       *Topic
 	buffer      *txnbuffer.Buffer // nil until a transaction uses the topic
@@ -138,7 +138,8 @@ func (x *txnTracker) use(then func()) {
 	case x.inUse.Load():
 		then()
 	case x.topic.isRunning():
-		if x.waitingForFormat = append(x.waitingForFormat, then); x.buffer != nil {
+		x.waitingForFormat = append(x.waitingForFormat, then)
+		if x.buffer != nil {
 			return
 		}
 		x.setBuffer(txnbuffer.New())
@@ -245,7 +246,8 @@ func (s *markerSink) CloseProducer(uint64) {}
 // Receipts implements Sink.
 func (s *markerSink) Receipts(rs []Receipt) {
 	for i := range rs {
-		if done := s.waiting.Pop(); rs[i].Err != nil {
+		done := s.waiting.Pop()
+		if rs[i].Err != nil {
 			done(refusal.ErrNotReady)
 		} else {
 			done(nil)
@@ -266,8 +268,8 @@ func (t *Topic) Readable(at ledger.Position) bool {
 	return t.managed == nil || !t.managed.LastReadable().Less(at)
 }
 
-// EndAcks stores the outcome of a transaction's acknowledgements on a subscription. done runs on the executor of either, and must not
-// call the topic.
+// EndAcks stores the outcome of a transaction's acknowledgements on a subscription. done runs on the executor of either, and must
+// not call the topic.
 func (t *Topic) EndAcks(name string, e txn.End, done func(error)) {
 	switch s, err := t.subs.slots[name], t.ready(); {
 	case err != nil || t.managed == nil:

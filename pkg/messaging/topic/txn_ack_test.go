@@ -75,7 +75,9 @@ func TestTwoTransactionsInOneBatch(t *testing.T) {
 		w.expectError(c.ackIn(w.begin(), subscription.AckIndividual, 1, 0b100), subscription.ErrTxnConflict)
 		w.end(last, abort, "s")
 		c.expectLeft(0b110)
-		repeats := subscription.AckRequest{Txn: w.begin(), Positions: []ledger.Position{c.at[1]}, AckSets: [][]int64{{0b100}}, RepeatsEarlier: true}
+		repeats := subscription.AckRequest{
+			Txn: w.begin(), Positions: []ledger.Position{c.at[1]}, AckSets: [][]int64{{0b100}}, RepeatsEarlier: true,
+		}
 		w.expectError(w.ack(c.Consumer, repeats), nil)
 		w.restart()
 		w.consumer(kind, 100).expectLeft(0b100)
@@ -212,7 +214,8 @@ func (m *txnModel) ack(id txn.ID) {
 	}
 	size := m.sizes[msg.at]
 	err := m.w.ack(m.c.Consumer, subscription.AckRequest{
-		Txn: id, Positions: []ledger.Position{msg.at}, AckSets: [][]int64{{(1<<size - 1) &^ (1 << msg.index)}}, BatchSizes: []int32{int32(size)},
+		Txn: id, Positions: []ledger.Position{msg.at}, AckSets: [][]int64{{(1<<size - 1) &^ (1 << msg.index)}},
+		BatchSizes: []int32{int32(size)},
 	})
 	if conflict := acked && other != id; conflict != errors.Is(err, subscription.ErrTxnConflict) || !conflict && err != nil {
 		m.w.t.Fatalf("acknowledge %v in %s: %v, want a conflict: %t", msg, id, err, conflict)
@@ -269,7 +272,8 @@ func TestRandomTransactions(t *testing.T) {
 			for i := range 60 {
 				step := fmt.Sprintf("seed %d, step %d", seed, i)
 				m.step()
-				if m.check(step); seed/4%2 == 0 {
+				m.check(step)
+				if seed/4%2 == 0 {
 					w.restart()
 					m.connect()
 					m.check(step + ", after a crash")

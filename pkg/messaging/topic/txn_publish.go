@@ -20,8 +20,8 @@ type Claim struct {
 	MayBeStale bool
 }
 
-// unverified are the messages of a producer from the first one whose transaction the coordinator has not confirmed. They keep their
-// order, and their questions are asked side by side.
+// unverified are the messages of a producer from the first one whose transaction the coordinator has not confirmed. They keep
+// their order, and their questions are asked side by side.
 type unverified struct {
 	messages ring.Queue[heldMessage]
 	asking   map[txn.Question]*verification
@@ -42,8 +42,8 @@ type verification struct {
 	over     bool   // its client had ended it before they came, as far as can be told
 }
 
-// admit returns the messages of a batch that can be published now, and holds the others back. Each that claims a transaction then has
-// one that may write, or is refused. The result is valid until the next call.
+// admit returns the messages of a batch that can be published now, and holds the others back. Each that claims a transaction then
+// has one that may write, or is refused. The result is valid until the next call.
 func (x *txnTracker) admit(batch []Message, read time.Time) []Message {
 	ready := x.ready[:0]
 	for _, m := range batch {
@@ -92,13 +92,16 @@ func (x *txnTracker) resolveKafka(m *Message) (q txn.Question, ask bool) {
 	h := kafkabatch.HeaderOf(m.Payload.Data)
 	if x.buffer != nil {
 		if id, epoch, ok := x.buffer.OfProducer(h.ProducerID); ok && h.ProducerEpoch <= epoch {
-			if m.Txn.ID = id; h.ProducerEpoch < epoch {
+			m.Txn.ID = id
+			if h.ProducerEpoch < epoch {
 				m.refuse(refusal.StaleEpoch)
 			}
 			return q, false
 		}
 	}
-	return txn.Question{Producer: txn.Producer{Kafka: true, ID: h.ProducerID, Epoch: h.ProducerEpoch}, Add: m.Txn.Add, Role: m.Producer.role}, true
+	return txn.Question{
+		Producer: txn.Producer{Kafka: true, ID: h.ProducerID, Epoch: h.ProducerEpoch}, Add: m.Txn.Add, Role: m.Producer.role,
+	}, true
 }
 
 func (m *Message) refuse(r refusal.Reason) { m.Refused, m.Txn = r, Claim{} }
@@ -128,7 +131,8 @@ func (x *txnTracker) verify(p *Producer, q txn.Question) *verification {
 }
 
 func (x *txnTracker) decide(v *verification, i *participant.Inquiry, a txn.Answer) {
-	switch v.refused = refusal.NotInTransaction; a.State {
+	v.refused = refusal.NotInTransaction
+	switch a.State {
 	case txn.Open:
 		if x.buffer.Begin(a.ID, i.Question.Producer) != nil {
 			v.refused = refusal.TooManyTransactions

@@ -29,10 +29,13 @@ type fakeCoordinator struct {
 func (c *fakeCoordinator) verify(q txn.Question, done func(txn.Answer, error)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.asked++; q.Producer.Kafka {
+	c.asked++
+	if q.Producer.Kafka {
 		q.ID = c.producers[q.Producer]
 	}
-	a := txn.Answer{State: c.states[q.ID], ID: q.ID, Details: txn.Details{Role: "billing", Began: c.began, Deadline: c.began.Add(time.Hour)}}
+	a := txn.Answer{
+		State: c.states[q.ID], ID: q.ID, Details: txn.Details{Role: "billing", Began: c.began, Deadline: c.began.Add(time.Hour)},
+	}
 	switch {
 	case c.down:
 		done(txn.Answer{}, errors.New("down"))
@@ -75,7 +78,8 @@ func inTxnWorld(t *testing.T, fn func(w *txnWorld)) {
 	t.Helper()
 	inWorld(t, func(w *world) {
 		c := &fakeCoordinator{states: map[txn.ID]txn.State{}, producers: map[txn.Producer]txn.ID{}, began: time.Now()}
-		w.verify, w.apart, w.options.Subscriptions.ActiveConsumerFailoverDelay, w.options.Subscriptions.KeySharedUnblockingInterval = c.verify, true, -1, -1
+		w.verify, w.apart, w.options.Subscriptions.ActiveConsumerFailoverDelay, w.options.Subscriptions.KeySharedUnblockingInterval = c.verify,
+			true, -1, -1
 		fn(&txnWorld{world: w, coordinator: c})
 	})
 }
@@ -210,7 +214,9 @@ func (c *txnConsumer) expect(want ...uint64) {
 // ackIn acknowledges an entry, or with left all its messages but those bits.
 func (c *txnConsumer) ackIn(id txn.ID, kind subscription.AckType, seq uint64, left ...int64) error {
 	defer synctest.Wait()
-	return c.w.ack(c.Consumer, subscription.AckRequest{Txn: id, Type: kind, Positions: []ledger.Position{c.at[seq]}, AckSets: [][]int64{left}})
+	return c.w.ack(c.Consumer, subscription.AckRequest{
+		Txn: id, Type: kind, Positions: []ledger.Position{c.at[seq]}, AckSets: [][]int64{left},
+	})
 }
 
 func (w *txnWorld) expectError(err, want error) {

@@ -226,7 +226,8 @@ func TestLastMessageIsOneThatReadersGet(t *testing.T) {
 		for i := range 30 {
 			id = w.begin()
 			w.sendIn(id, 2, 3)
-			if w.end(id, abort); i%10 == 0 {
+			w.end(id, abort)
+			if i%10 == 0 {
 				w.roll()
 				expect(first)
 			}
@@ -262,7 +263,8 @@ func TestDelayedMessageOfATransaction(t *testing.T) {
 
 func TestNoPolicyTakesAPartOfAnOpenTransaction(t *testing.T) {
 	for name, rules := range map[string]BacklogRules{
-		"TTL": {TTL: time.Second}, "size": {SizeQuota: Quota{1, EvictBacklog}}, "age": {AgeQuota: Quota{1, EvictBacklog}}, "truncate": {},
+		"TTL": {TTL: time.Second}, "size": {SizeQuota: Quota{1, EvictBacklog}},
+		"age": {AgeQuota: Quota{1, EvictBacklog}}, "truncate": {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inTxnWorld(t, func(w *txnWorld) {
@@ -276,7 +278,8 @@ func TestNoPolicyTakesAPartOfAnOpenTransaction(t *testing.T) {
 				w.roll()
 				w.sendIn(id, 3)
 				time.Sleep(10 * time.Minute)
-				if w.await(w.topic.Enforce); name == "truncate" {
+				w.await(w.topic.Enforce)
+				if name == "truncate" {
 					w.await(w.topic.Truncate)
 				}
 				w.restart()
@@ -361,7 +364,8 @@ func TestStatsNameTheTransaction(t *testing.T) {
 		time.Sleep(90 * time.Second)
 		for i, id := range []txn.ID{writes, acks} {
 			st := w.stats()
-			s, want := st.Subscriptions["s"], fmt.Sprintf(`messages wait for the end of transaction %s of role "billing", open for 1m30s`, id)
+			s, want := st.Subscriptions["s"], fmt.Sprintf(`messages wait for the end of transaction %s of role "billing", open for 1m30s`,
+				id)
 			if s.BlockedOn != topicstats.ReasonTransaction || s.WhyIdle != want || s.BlockedByTransaction.Sequence != id.Least {
 				t.Errorf("blocked on %q: %s", s.BlockedOn, s.WhyIdle)
 			}
@@ -385,14 +389,16 @@ func TestOlderBuildsRefuseOnlyATopicThatHasHadTransactions(t *testing.T) {
 		}
 		w.options.Offsets = true
 		w.start()
-		if w.sendIn(txn.ID{Least: 99}, 1); format() != "" {
+		w.sendIn(txn.ID{Least: 99}, 1)
+		if format() != "" {
 			t.Errorf("format %s after a refused message", format())
 		}
 		k := kafkaWorld{world: w.world}
 		k.connect()
 		w.sendIn(w.begin(), 1)
 		w.restart()
-		if w.mustProducer(ProducerRequest{Sink: w.sink(), Kafka: true}); format() != `"3"` {
+		w.mustProducer(ProducerRequest{Sink: w.sink(), Kafka: true})
+		if format() != `"3"` {
 			t.Errorf("format %s", format())
 		}
 	})

@@ -21,8 +21,9 @@ func (t *Topic) Idle() (idle bool, uses uint64) {
 }
 
 // UnusedFor gives done the time since the first call of an unbroken series that found the topic unused; 0 if it is in use.
-// A topic is unused without producers, consumers, open transactions and subscriptions; with caughtUp, subscriptions without a backlog do not
-// count. One that Kafka's clients have used is never unused. done runs on the topic's executor, so no client can connect before it returns.
+// A topic is unused without producers, consumers, open transactions and subscriptions; with caughtUp, subscriptions without a
+// backlog do not count. One that Kafka's clients have used is never unused. done runs on the topic's executor, so no client can
+// connect before it returns.
 func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	t.exec.AssertCurrent()
 	t.countOffsetReads()
@@ -34,7 +35,8 @@ func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	}
 	count, waiting, backlog := u.count, 1, int64(0)
 	finish := func() {
-		if waiting--; waiting > 0 {
+		waiting--
+		if waiting > 0 {
 			return
 		}
 		t.countOffsetReads()

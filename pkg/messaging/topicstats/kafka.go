@@ -22,8 +22,8 @@ type GroupMembers struct {
 // GroupMember is a client of Kafka's protocol.
 type GroupMember = kafkareaders.Member
 
-// AddKafkaReaders shows each group as a subscription whose backlog is its lag, in messages, and each fetcher as a consumer. It must
-// follow the real subscriptions, which keep their names. A group is durable if it keeps its backlog.
+// AddKafkaReaders shows each group as a subscription whose backlog is its lag, in messages, and each fetcher as a consumer. It
+// must follow the real subscriptions, which keep their names. A group is durable if it keeps its backlog.
 func (st *Topic) AddKafkaReaders(readers kafkareaders.Stats, o Options) {
 	for _, g := range readers.Groups {
 		s := st.kafkaSubscription(g.Fetchers, o)

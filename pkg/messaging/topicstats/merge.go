@@ -46,7 +46,9 @@ func (st *Topic) Merge(p *Topic) {
 	}
 	st.Index.merge(&p.Index)
 	st.Compaction.merge(&p.Compaction)
-	st.Publishers = mergeClients(st.Publishers, p.Publishers, func(p *Publisher) string { return p.ProducerName }, (*Publisher).merge)
+	st.Publishers = mergeClients(st.Publishers, p.Publishers, func(p *Publisher) string {
+		return p.ProducerName
+	}, (*Publisher).merge)
 	for cluster, r := range p.Replication {
 		if sum := st.Replication[cluster]; sum != nil {
 			sum.Merge(r)
@@ -192,7 +194,8 @@ func (st *Consumer) merge(o *Consumer) {
 
 // AddSubscription enters a subscription, and adds it to the sums.
 func (st *Topic) AddSubscription(name string, s *Subscription) {
-	if cluster, _ := naming.ClusterOfSubscription(name); s.Replicator != nil {
+	cluster, _ := naming.ClusterOfSubscription(name)
+	if s.Replicator != nil {
 		st.Replication[cluster] = s.Replicator
 	} else {
 		st.Subscriptions[name] = s

@@ -54,7 +54,8 @@ func (st *Replicator) Merge(o *Replicator) {
 	st.Duplicates += o.Duplicates
 	st.Connected, st.Outbound = st.Connected && o.Connected, st.Outbound || o.Outbound
 	st.ReplicationDelayInSeconds = max(st.ReplicationDelayInSeconds, o.ReplicationDelayInSeconds)
-	st.InboundConnection, st.OutboundConnection = common(st.InboundConnection, o.InboundConnection), common(st.OutboundConnection, o.OutboundConnection)
+	st.InboundConnection, st.OutboundConnection = common(st.InboundConnection, o.InboundConnection), common(st.OutboundConnection,
+		o.OutboundConnection)
 	st.LastSourcePosition, st.Move = "", nil
 }
 

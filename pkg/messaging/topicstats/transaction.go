@@ -21,7 +21,8 @@ type BlockingTransaction struct {
 // NewBlockingTransaction describes a transaction.
 func NewBlockingTransaction(id txn.ID, d txn.Details, now time.Time) *BlockingTransaction {
 	b := &BlockingTransaction{
-		TxnID: id.String(), Coordinator: id.Most, Sequence: id.Least, Role: d.Role, TransactionalID: d.TransactionalID, TimeoutAt: Millis(d.Deadline),
+		TxnID: id.String(), Coordinator: id.Most, Sequence: id.Least, Role: d.Role, TransactionalID: d.TransactionalID,
+		TimeoutAt: Millis(d.Deadline),
 	}
 	if !d.Began.IsZero() {
 		b.AgeSeconds = int64(max(0, now.Sub(d.Began)) / time.Second)
@@ -46,7 +47,8 @@ func (b *BlockingTransaction) String() string {
 
 // SetBlocking names the transaction that the subscription waits for, if b is not nil.
 func (st *Subscription) SetBlocking(b *BlockingTransaction) {
-	if st.BlockedByTransaction = b; b != nil && st.WhyIdle != "" {
+	st.BlockedByTransaction = b
+	if b != nil && st.WhyIdle != "" {
 		st.WhyIdle = "messages wait for the end of " + b.String()
 	}
 }

@@ -27,8 +27,8 @@ type Producer struct {
 	Epoch int16
 }
 
-// Question asks whether a participant may take part in a transaction. It has an ID, or else a Producer whose present transaction is
-// meant.
+// Question asks whether a participant may take part in a transaction. It has an ID, or else a Producer whose present transaction
+// is meant.
 type Question struct {
 	ID           ID
 	Producer     Producer

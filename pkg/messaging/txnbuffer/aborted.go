@@ -37,8 +37,8 @@ func (c *chunk) count() (n int64) {
 	return n
 }
 
-// Aborted is the set of a topic's aborted transactions. Any goroutine may ask it. Only its Buffer changes it, and therefore reads it
-// without the lock.
+// Aborted is the set of a topic's aborted transactions. Any goroutine may ask it. Only its Buffer changes it, and therefore reads
+// it without the lock.
 type Aborted struct {
 	mu        sync.RWMutex
 	chunks    map[uint64]chunk // by serial / chunkBits

@@ -76,7 +76,8 @@ func (b *Buffer) Begin(id txn.ID, p txn.Producer) error {
 }
 
 func (b *Buffer) addWriter(id txn.ID, w writer) {
-	if b.writers[id] = w; w.producer.Kafka {
+	b.writers[id] = w
+	if w.producer.Kafka {
 		b.producers[w.producer.ID] = id
 	}
 }
@@ -106,8 +107,9 @@ func (b *Buffer) Write(stamp []byte, id txn.ID) []byte {
 	return appendOwner(appendNumbers(append(stamp, kindFirst), w.serial), id, w.producer)
 }
 
-// End ends a transaction, known or not, and returns the stamp of its marker, which the caller must add to the log. The marker is a
-// control batch if control names one of Kafka's producers. It names none if that would fall into the producer's next transaction.
+// End ends a transaction, known or not, and returns the stamp of its marker, which the caller must add to the log. The marker is
+// a control batch if control names one of Kafka's producers. It names none if that would fall into the producer's next
+// transaction.
 func (b *Buffer) End(e txn.End) (stamp []byte, control txn.Producer) {
 	w := b.writers[e.ID]
 	delete(b.writers, e.ID)
@@ -145,8 +147,8 @@ const (
 	EndedByAbort
 )
 
-// Stored takes the stamped entries of the log in order. offset is that of the entry's first message; it is only asked for the first
-// entry of a transaction.
+// Stored takes the stamped entries of the log in order. offset is that of the entry's first message; it is only asked for the
+// first entry of a transaction.
 func (b *Buffer) Stored(stamp []byte, at ledger.Position, offset func() int64) (Outcome, error) {
 	r := reader{b: stamp}
 	switch kind, serial := r.byte(), r.number(); kind {
@@ -196,7 +198,8 @@ func (b *Buffer) mergePage(r *reader) {
 // until the next change.
 func (b *Buffer) Open() []Open { return b.open }
 
-// Writing reports that messages of transactions are in flight. Readers must then stop at the last entry that is known to be stored.
+// Writing reports that messages of transactions are in flight. Readers must then stop at the last entry that is known to be
+// stored.
 func (b *Buffer) Writing() bool { return b.inFlight > 0 }
 
 // Trim forgets what lies before the log's first ledger.

@@ -60,7 +60,8 @@ func (s *simulation) store(n int) {
 		e.at = s.next
 		s.next.Entry++
 		s.log = append(s.log, e)
-		if s.apply(e); e.marker {
+		s.apply(e)
+		if e.marker {
 			s.outcomes[e.id] = e.commit
 		}
 	}
@@ -175,18 +176,22 @@ func TestRandomOutcomesKeepSnapshotsSmallAndAreTrimmed(t *testing.T) {
 	for i := range uint64(n) {
 		commit := r.IntN(3) == 0
 		s.write(txn.ID{Least: i + 1})
-		if s.end(txn.ID{Least: i + 1}, commit); !commit {
+		s.end(txn.ID{Least: i + 1}, commit)
+		if !commit {
 			aborted++
 		}
-		if s.store(len(s.inFlight)); i%25_000 == 0 {
+		s.store(len(s.inFlight))
+		if i%25_000 == 0 {
 			s.next = ledger.Position{Ledger: s.next.Ledger + 1}
-			if s.save(); len(s.snapshot) > 21<<10 {
+			s.save()
+			if len(s.snapshot) > 21<<10 {
 				t.Fatalf("the snapshot has %d bytes after %d transactions", len(s.snapshot), i)
 			}
 			s.crash()
 		}
 	}
-	if s.check(); s.buffer.Aborted().Len() != aborted || len(s.buffer.Pages()) < 2 {
+	s.check()
+	if s.buffer.Aborted().Len() != aborted || len(s.buffer.Pages()) < 2 {
 		t.Fatalf("%d aborted in %d pages, want %d", s.buffer.Aborted().Len(), len(s.buffer.Pages()), aborted)
 	}
 	for range 6 { // the first page among them
@@ -229,7 +234,8 @@ func TestLimitOfOpenTransactions(t *testing.T) {
 	if err := s.buffer.Begin(txn.ID{Least: 1}, txn.Producer{}); !errors.Is(err, ErrTooMany) {
 		t.Errorf("one more: %v", err)
 	}
-	if s.store(MaxOpen); len(s.buffer.Snapshot()) > 1<<20 {
+	s.store(MaxOpen)
+	if len(s.buffer.Snapshot()) > 1<<20 {
 		t.Errorf("the snapshot has %d bytes", len(s.buffer.Snapshot()))
 	}
 }

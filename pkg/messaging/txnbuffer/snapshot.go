@@ -19,8 +19,8 @@ func (b *Buffer) Snapshot() []byte {
 	return b.appendUnpaged(out)
 }
 
-// Restore is the reverse of Snapshot. The caller goes on with LoadPage for each of Pages, Stored for the entries after the snapshot,
-// and Resume.
+// Restore is the reverse of Snapshot. The caller goes on with LoadPage for each of Pages, Stored for the entries after the
+// snapshot, and Resume.
 func Restore(snapshot []byte) (*Buffer, error) {
 	b, r := New(), reader{b: snapshot}
 	b.storedSerial = r.number()

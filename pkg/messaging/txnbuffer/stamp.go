@@ -40,7 +40,8 @@ func appendNumbers(b []byte, numbers ...uint64) []byte {
 }
 
 func appendOwner(b []byte, id txn.ID, p txn.Producer) []byte {
-	if b = appendNumbers(b, id.Most, id.Least); !p.Kafka {
+	b = appendNumbers(b, id.Most, id.Least)
+	if !p.Kafka {
 		return append(b, 0)
 	}
 	return appendNumbers(b, 1, uint64(p.ID), uint64(uint16(p.Epoch)))
@@ -77,7 +78,8 @@ func (r *reader) number() uint64 {
 }
 
 func (r *reader) owner() (id txn.ID, p txn.Producer) {
-	if id.Most, id.Least = r.number(), r.number(); r.number() != 0 {
+	id.Most, id.Least = r.number(), r.number()
+	if r.number() != 0 {
 		p = txn.Producer{Kafka: true, ID: int64(r.number()), Epoch: int16(r.number())}
 	}
 	return id, p

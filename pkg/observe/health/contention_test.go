@@ -29,7 +29,8 @@ func TestContentionIsRecordedOnlyDuringOneRequest(t *testing.T) {
 			t.Errorf("a second request: %d, %d switches", code, len(recording))
 		}
 		hangUp()
-		if <-done; <-recording {
+		<-done
+		if <-recording {
 			t.Fatal("it goes on recording")
 		}
 	}

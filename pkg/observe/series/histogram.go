@@ -98,7 +98,8 @@ func (h *Histogram) At(now time.Time) *Buckets {
 
 // Read returns the counts.
 func (h Histogram) Read(now time.Time) Distribution {
-	if h.At(now); !h.window.rolled {
+	h.At(now)
+	if !h.window.rolled {
 		return Distribution{h.total, h.total}
 	}
 	return Distribution{h.total, h.last}

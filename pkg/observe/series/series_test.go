@@ -59,7 +59,8 @@ func TestSummary(t *testing.T) {
 	}
 	s.Add(at(0), math.MaxInt64, 1)
 	s.Add(at(0), -1, 1)
-	if s.Fill(at(120), quantiles, values); values[1] != 2002 || !math.IsNaN(values[3]) {
+	s.Fill(at(120), quantiles, values)
+	if values[1] != 2002 || !math.IsNaN(values[3]) {
 		t.Errorf("two periods later: %v", values)
 	}
 }
@@ -72,14 +73,18 @@ type row struct {
 func TestTable(t *testing.T) {
 	read := func(r *row) int { return r.n }
 	level := func(limit int, name func(*row) string) Level[row] {
-		return Level[row]{Limit: limit, Attributes: func(r *row) []attribute.KeyValue { return []attribute.KeyValue{attribute.String("k", name(r))} }}
+		return Level[row]{
+			Limit: limit, Attributes: func(r *row) []attribute.KeyValue { return []attribute.KeyValue{attribute.String("k", name(r))} },
+		}
 	}
 	table := Table[row]{
 		Columns: []Column[row]{
-			Counter("count", "", "", read), Gauge("sum", "", "", read), Gauge("max", "", "", read).By(Max), Gauge("alone", "", "", read).By(Alone),
+			Counter("count", "", "", read), Gauge("sum", "", "", read), Gauge("max", "", "", read).By(Max),
+			Gauge("alone", "", "", read).By(Alone),
 		},
 		Levels: []Level[row]{
-			level(1, func(r *row) string { return r.name }), level(1, func(r *row) string { return r.space }), level(0, func(*row) string { return "*" }),
+			level(1, func(r *row) string { return r.name }), level(1, func(r *row) string { return r.space }),
+			level(0, func(*row) string { return "*" }),
 		},
 		ID: func(r *row) ID { return ID{Detail: r.name} },
 	}
@@ -88,7 +93,11 @@ func TestTable(t *testing.T) {
 		rows []row
 		want string // count, sum, max, alone
 	}{
-		{"beyond the limits", []row{{"X", "a", 1}, {"X", "b", 2}, {"Y", "c", 4}, {"X", "d", 8}, {"Z", "e", 16}}, "*[20 20 16] X[10 10 8] a[1 1 1 1]"},
+		{
+			"beyond the limits", []row{
+				{"X", "a", 1}, {"X", "b", 2}, {"Y", "c", 4}, {"X", "d", 8}, {"Z", "e", 16},
+			}, "*[20 20 16] X[10 10 8] a[1 1 1 1]",
+		},
 		{"a counter does not fall", []row{{"X", "b", 3}, {"X", "a", 2}}, "X[11 3 3] a[2 2 2 2]"},
 		{"a new row", []row{{"X", "b", 3}, {"X", "a", 2}, {"X", "f", 1}}, "X[12 4 3] a[2 2 2 2]"},
 		{"one that moves up counts once", []row{{"X", "b", 5}, {"X", "f", 1}}, "X[12 1 1] b[2 5 5 5]"},
@@ -111,7 +120,8 @@ func TestTable(t *testing.T) {
 		for k, v := range values {
 			got = append(got, fmt.Sprint(k, v))
 		}
-		if slices.Sort(got); strings.Join(got, " ") != s.want {
+		slices.Sort(got)
+		if strings.Join(got, " ") != s.want {
 			t.Errorf("%s: %s, want %s", s.what, got, s.want)
 		}
 	}

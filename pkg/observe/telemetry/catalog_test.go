@@ -51,7 +51,8 @@ var lateKeys = map[string]string{
 var kinds = map[sdk.InstrumentKind]series.Kind{
 	sdk.InstrumentKindCounter: series.KindCounter, sdk.InstrumentKindObservableCounter: series.KindCounter,
 	sdk.InstrumentKindUpDownCounter: series.KindUpDownCounter, sdk.InstrumentKindObservableUpDownCounter: series.KindUpDownCounter,
-	sdk.InstrumentKindGauge: series.KindGauge, sdk.InstrumentKindObservableGauge: series.KindGauge, sdk.InstrumentKindHistogram: series.KindHistogram,
+	sdk.InstrumentKindGauge: series.KindGauge, sdk.InstrumentKindObservableGauge: series.KindGauge,
+	sdk.InstrumentKindHistogram: series.KindHistogram,
 }
 
 func succeeds(t *testing.T, err error) {
@@ -65,7 +66,9 @@ func succeeds(t *testing.T, err error) {
 func instrumentsOf(t *testing.T, open func(*sdk.MeterProvider)) (families []series.Family) {
 	reader := sdk.NewManualReader()
 	open(sdk.NewMeterProvider(sdk.WithReader(reader), sdk.WithView(func(i sdk.Instrument) (sdk.Stream, bool) {
-		families = append(families, series.Family{Desc: &series.Desc{Name: i.Name, Unit: i.Unit, Help: i.Description, Kind: kinds[i.Kind]}})
+		families = append(families, series.Family{
+			Desc: &series.Desc{Name: i.Name, Unit: i.Unit, Help: i.Description, Kind: kinds[i.Kind]},
+		})
 		return sdk.Stream{}, false
 	})))
 	var data metricdata.ResourceMetrics
@@ -105,10 +108,13 @@ func openBookie(t *testing.T, p metric.MeterProvider) (address string) {
 	succeeds(t, err)
 	address, dir := l.Addr().String(), t.TempDir()
 	l.Close()
-	_, err = bookie.Init(bookie.InitOptions{DataDir: dir, BookieID: "b", ClusterID: "c", Metadata: []bookie.Member{{ID: "b", Address: address}}})
+	_, err = bookie.Init(bookie.InitOptions{
+		DataDir: dir, BookieID: "b", ClusterID: "c", Metadata: []bookie.Member{{ID: "b", Address: address}},
+	})
 	succeeds(t, err)
 	b, err := bookie.Open(t.Context(), bookie.Options{
-		DataDir: dir, ListenAddress: address, ReplicationFactor: 1, Journal: bookie.JournalOptions{SegmentSize: 16 << 20}, MeterProvider: p,
+		DataDir: dir, ListenAddress: address, ReplicationFactor: 1,
+		Journal: bookie.JournalOptions{SegmentSize: 16 << 20}, MeterProvider: p,
 	})
 	succeeds(t, err)
 	t.Cleanup(func() { b.Close(context.Background()) })
@@ -171,7 +177,9 @@ func catalog(t *testing.T) []catalogSection {
 				return cmp.Or(PrometheusName(k.Desc), k.Name) == cmp.Or(PrometheusName(f.Desc), f.Name)
 			})
 		})
-		known, sections = append(known, added...), append(sections, catalogSection{"### With `expose" + s.name + "MetricsInPrometheus`", added})
+		known, sections = append(known, added...), append(sections, catalogSection{
+			"### With `expose" + s.name + "MetricsInPrometheus`", added,
+		})
 	}
 	return append(sections, catalogSection{"## bookied", ofBookie}, catalogSection{"## Both daemons", ofBoth})
 }
@@ -221,7 +229,8 @@ func TestCatalog(t *testing.T) {
 			t.Errorf("gone: %s", line)
 			continue
 		}
-		now := append([]string{PrometheusName(f.Desc), strings.ToLower(typeTable[f.Kind].String())}, slices.Sorted(slices.Values(f.Keys))...)
+		now := append([]string{PrometheusName(f.Desc), strings.ToLower(typeTable[f.Kind].String())},
+			slices.Sorted(slices.Values(f.Keys))...)
 		if got := strings.ReplaceAll(strings.Join(now, " "), ".", "_"); got+"\n" != line {
 			t.Errorf("%s was %s", got, line)
 		}

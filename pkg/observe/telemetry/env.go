@@ -139,7 +139,8 @@ func warnOfIgnored(log *slog.Logger) {
 			log.Warn(v.name + " has no effect: " + v.why)
 		}
 	}
-	if names := list("OTEL_PROPAGATORS"); slices.ContainsFunc(names, func(n string) bool { return n != "tracecontext" && n != "baggage" && n != "none" }) {
+	names := list("OTEL_PROPAGATORS")
+	if slices.ContainsFunc(names, func(n string) bool { return n != "tracecontext" && n != "baggage" && n != "none" }) {
 		log.Warn("of OTEL_PROPAGATORS only tracecontext has an effect")
 	}
 }
@@ -241,7 +242,9 @@ func (e *environment) readSampler() bool {
 	e.respelled["OTEL_TRACES_SAMPLER"] = "" // the SDK gets only what is sampled already
 	root, parentBased := strings.CutPrefix(name, "parentbased_")
 	propagators := list("OTEL_PROPAGATORS")
-	e.sampler = tracing.Sampler{ParentBased: parentBased, IgnoreParents: len(propagators) > 0 && !slices.Contains(propagators, "tracecontext")}
+	e.sampler = tracing.Sampler{
+		ParentBased: parentBased, IgnoreParents: len(propagators) > 0 && !slices.Contains(propagators, "tracecontext"),
+	}
 	switch root {
 	case "always_on":
 		e.sampler.Ratio = 1

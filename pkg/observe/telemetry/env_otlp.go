@@ -37,7 +37,8 @@ func (e *environment) readOTLP(s signal) string {
 	e.respelled[name] = protocol
 	plain := e.readEndpoint(s, protocol)
 	e.respelled[s.prefix()+"INSECURE"] = strconv.FormatBool(plain)
-	if config := e.readCertificates(s); !plain || protocol == byGRPC { // the HTTP exporters refuse certificates that they do not need
+	config := e.readCertificates(s)
+	if !plain || protocol == byGRPC { // the HTTP exporters refuse certificates that they do not need
 		e.tls[s] = config
 	}
 	return protocol

@@ -51,7 +51,8 @@ func openExports(local *slog.Logger, res *resource.Resource, source *source) *ex
 
 func (x *exports) openMetrics(source *source) {
 	for _, e := range openExporters(x, metrics, x.metricExporter) {
-		x.readers = append(x.readers, sdk.NewPeriodicReader(e, sdk.WithMaxExportBatchSize(pointsPerExport), sdk.WithProducer(source.producer(e.Temporality))))
+		x.readers = append(x.readers,
+			sdk.NewPeriodicReader(e, sdk.WithMaxExportBatchSize(pointsPerExport), sdk.WithProducer(source.producer(e.Temporality))))
 	}
 }
 

@@ -59,7 +59,9 @@ func openWith(t *testing.T, endpoint string, variables ...string) (*Telemetry, *
 		t.Setenv("OTEL_"+name, value)
 	}
 	log := &logBuffer{}
-	return open(t, Options{ServiceName: "brokerd", Version: "1.2", Instance: "b1", Cluster: "c", Logger: slog.New(slog.NewTextHandler(log, nil))}), log
+	return open(t, Options{
+		ServiceName: "brokerd", Version: "1.2", Instance: "b1", Cluster: "c", Logger: slog.New(slog.NewTextHandler(log, nil)),
+	}), log
 }
 
 func receiver(t *testing.T) *otlptest.Receiver {
@@ -94,9 +96,12 @@ func TestAllSignalsAreExportedOverTLS(t *testing.T) {
 			r.StartTLS()
 			t.Cleanup(r.Close)
 			ca := filepath.Join(t.TempDir(), "ca.pem")
-			os.WriteFile(ca, append([]byte("\uFEFF"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.Certificate().Raw})...), 0o600)
-			tel, log := openWith(t, r.URL, "EXPORTER_OTLP_PROTOCOL="+protocol, "EXPORTER_OTLP_CERTIFICATE="+ca, "EXPORTER_OTLP_COMPRESSION=gzip",
-				"EXPORTER_OTLP_HEADERS=Authorization=Bearer%20hunter2", "EXPORTER_OTLP_INSECURE=true", "SERVICE_NAME=orders", "RESOURCE_ATTRIBUTES=zone=a")
+			os.WriteFile(ca,
+				append([]byte("\uFEFF"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.Certificate().Raw})...), 0o600)
+			tel, log := openWith(t, r.URL, "EXPORTER_OTLP_PROTOCOL="+protocol, "EXPORTER_OTLP_CERTIFICATE="+ca,
+				"EXPORTER_OTLP_COMPRESSION=gzip",
+				"EXPORTER_OTLP_HEADERS=Authorization=Bearer%20hunter2", "EXPORTER_OTLP_INSECURE=true", "SERVICE_NAME=orders",
+				"RESOURCE_ATTRIBUTES=zone=a")
 			tel.SetSource(growing())
 			trace := emit(tel)
 			if !strings.Contains(scrape(t, tel), `version="1.2"} 1`) || !strings.Contains(log.String(), "trace_id="+trace) {
@@ -108,10 +113,13 @@ func TestAllSignalsAreExportedOverTLS(t *testing.T) {
 					t.Fatalf("%+v\n%s", got, log)
 				}
 				line := got.Logs[len(got.Logs)-1]
-				if line.Body != "worked" || line.Trace != trace || line.Attributes["client"] != "a\uFFFDb" || got.Logs[len(got.Logs)-2].Severity != "INFO" {
+				if line.Body != "worked" || line.Trace != trace || line.Attributes["client"] != "a\uFFFDb" ||
+					got.Logs[len(got.Logs)-2].Severity != "INFO" {
 					t.Errorf("%+v", got.Logs)
 				}
-				for _, res := range []map[string]string{line.Resource, got.Spans[0].Resource, got.Metrics["geminga.build.info"]["b1"].Resource} {
+				for _, res := range []map[string]string{
+					line.Resource, got.Spans[0].Resource, got.Metrics["geminga.build.info"]["b1"].Resource,
+				} {
 					if res["service.name"] != "orders" || res["service.version"] != "1.2" || res["pulsar.cluster"] != "c" || res["zone"] != "a" {
 						t.Errorf("resource %v", res)
 					}
@@ -204,7 +212,8 @@ func TestRefusalIsOneLineWithoutTheSecret(t *testing.T) {
 	tel, log := openWith(t, s.URL, "EXPORTER_OTLP_HEADERS=Authorization=Bearer%20hunter2")
 	emit(tel)
 	flush(t, tel)
-	if text := log.String(); strings.Count(text, "WARN") != 1 || !strings.Contains(text, "bad token ***") || strings.Contains(text, "hunter2") {
+	text := log.String()
+	if strings.Count(text, "WARN") != 1 || !strings.Contains(text, "bad token ***") || strings.Contains(text, "hunter2") {
 		t.Error(text)
 	}
 }
@@ -237,7 +246,8 @@ func TestSilentCollectorHoldsNothingUp(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer silent.Close()
-			tel, log := openWith(t, url, "EXPORTER_OTLP_PROTOCOL="+protocol, "EXPORTER_OTLP_TIMEOUT=600000", "METRIC_EXPORT_INTERVAL=10", "BSP_MAX_QUEUE_SIZE=1000")
+			tel, log := openWith(t, url, "EXPORTER_OTLP_PROTOCOL="+protocol, "EXPORTER_OTLP_TIMEOUT=600000", "METRIC_EXPORT_INTERVAL=10",
+				"BSP_MAX_QUEUE_SIZE=1000")
 			before := heap()
 			for range 20_000 {
 				emit(tel)

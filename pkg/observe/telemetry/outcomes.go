@@ -111,7 +111,8 @@ func (n notedMetrics) Export(ctx context.Context, m *metricdata.ResourceMetrics)
 	if collected, ok := ctx.Value(collectedKey{}).(context.CancelFunc); ok {
 		collected()
 	}
-	if err := n.Exporter.Export(ctx, m); ctx.Err() != context.Canceled { // the last export takes the place of one under way
+	err := n.Exporter.Export(ctx, m)
+	if ctx.Err() != context.Canceled { // the last export takes the place of one under way
 		return n.outcomes.note(metrics, err)
 	}
 	return nil

@@ -73,7 +73,8 @@ func (p *producer) Produce(context.Context) ([]metricdata.ScopeMetrics, error) {
 			Name: f.Name, Description: f.Help, Unit: f.Unit, Data: convert(f.Desc, points, temporality, next.time),
 		})
 	}
-	if p.last.Store(next); len(metrics) == 0 {
+	p.last.Store(next)
+	if len(metrics) == 0 {
 		return nil, nil
 	}
 	return []metricdata.ScopeMetrics{{Scope: instrumentation.Scope{Name: sourceScope}, Metrics: metrics}}, nil
@@ -94,7 +95,9 @@ func (n *collection) subtract(last *collection, name string, points []series.Poi
 	}
 }
 
-func numbers[N int64 | float64](d *series.Desc, points []series.Point, t metricdata.Temporality, now time.Time) metricdata.Aggregation {
+func numbers[N int64 | float64](
+	d *series.Desc, points []series.Point, t metricdata.Temporality, now time.Time,
+) metricdata.Aggregation {
 	out := make([]metricdata.DataPoint[N], len(points))
 	for i, p := range points {
 		out[i] = metricdata.DataPoint[N]{Attributes: allAttributes(p), StartTime: p.Start, Time: now, Value: N(p.Values[0])}

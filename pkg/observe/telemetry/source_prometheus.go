@@ -56,7 +56,8 @@ func (s *source) gatherAfter(registry prometheus.Gatherer) prometheus.Gatherer {
 }
 
 var typeTable = map[series.Kind]dto.MetricType{
-	series.KindCounter: dto.MetricType_COUNTER, series.KindUpDownCounter: dto.MetricType_GAUGE, series.KindGauge: dto.MetricType_GAUGE,
+	series.KindCounter: dto.MetricType_COUNTER, series.KindUpDownCounter: dto.MetricType_GAUGE,
+	series.KindGauge:     dto.MetricType_GAUGE,
 	series.KindHistogram: dto.MetricType_HISTOGRAM, series.KindSummary: dto.MetricType_SUMMARY,
 }
 
@@ -68,7 +69,8 @@ func sample(d *series.Desc, values []float64) *dto.Metric {
 		var count uint64
 		h := &dto.Histogram{SampleSum: &values[0], SampleCount: &count}
 		for i, n := range values[1:] {
-			if count += uint64(n); i < len(d.Bounds) {
+			count += uint64(n)
+			if i < len(d.Bounds) {
 				h.Bucket = append(h.Bucket, &dto.Bucket{UpperBound: &d.Bounds[i], CumulativeCount: new(count)})
 			}
 		}

@@ -56,7 +56,9 @@ func TestSourceIsScraped(t *testing.T) {
 }
 
 func TestSourceIsProducedInTheExportersTemporality(t *testing.T) {
-	for want, selector := range map[int64]sdk.TemporalitySelector{3: sdk.CumulativeTemporalitySelector, 1: sdk.DeltaTemporalitySelector} {
+	for want, selector := range map[int64]sdk.TemporalitySelector{
+		3: sdk.CumulativeTemporalitySelector, 1: sdk.DeltaTemporalitySelector,
+	} {
 		var s source
 		s.Store(new(growing()))
 		p := s.producer(selector)
@@ -68,7 +70,8 @@ func TestSourceIsProducedInTheExportersTemporality(t *testing.T) {
 		h := m[1].Data.(metricdata.Histogram[float64]).DataPoints[0]
 		if len(m) != 3 || !counter.IsMonotonic || counter.DataPoints[0].Value != want || counter.DataPoints[0].Attributes.Len() != 3 ||
 			amount.IsMonotonic || amount.DataPoints[0].Value != 3 ||
-			h.Count != uint64(want) || h.BucketCounts[1] != h.Count || len(h.BucketCounts) != len(h.Bounds)+1 || h.Sum != float64(200*want) {
+			h.Count != uint64(want) || h.BucketCounts[1] != h.Count || len(h.BucketCounts) != len(h.Bounds)+1 ||
+			h.Sum != float64(200*want) {
 			t.Errorf("want %d: %+v", want, m)
 		}
 	}

@@ -35,7 +35,8 @@ func (p *Parent) Parse(b []byte) bool {
 	if len(b) > size && (version[0] == 0 || b[size] != '-') {
 		return false
 	}
-	return unhex(p.trace[:], b[3:35]) && unhex(p.span[:], b[36:52]) && unhex(p.flags[:], b[53:size]) && p.trace.IsValid() && p.span.IsValid()
+	return unhex(p.trace[:], b[3:35]) && unhex(p.span[:], b[36:52]) && unhex(p.flags[:], b[53:size]) &&
+		p.trace.IsValid() && p.span.IsValid()
 }
 
 func unhex(dst, src []byte) bool {

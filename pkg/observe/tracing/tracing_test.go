@@ -13,7 +13,8 @@ func TestParse(t *testing.T) {
 	const ids = "-0123456789abcdef0123456789abcdef-0123456789abcdef-"
 	for text, want := range map[string]bool{
 		"00" + ids + "01": true, "00" + ids + "02": true, "01" + ids + "01-more": true,
-		"": false, "00" + ids + "0": false, "00" + ids + "01-more": false, "01" + ids + "011": false, "ff" + ids + "01": false, "00" + ids + "0x": false,
+		"": false, "00" + ids + "0": false, "00" + ids + "01-more": false, "01" + ids + "011": false, "ff" + ids + "01": false,
+		"00" + ids + "0x":                      false,
 		fmt.Sprintf("00-%032x-%016x-01", 0, 1): false, fmt.Sprintf("00-%032x-%016x-01", 1, 0): false,
 	} {
 		if new(Parent).Parse([]byte(text)) != want {
@@ -37,7 +38,10 @@ func TestRatioAgreesWithTheSDK(t *testing.T) {
 func TestBeginsTakesItsShare(t *testing.T) {
 	traces := map[string]bool{}
 	for i := range 100_000 {
-		if ids, ok := (Sampler{Ratio: 0.01}).SamplesRoot(&Entry{Topic: fmt.Sprint(i % 2), SequenceID: uint64(i / 2 % 100), Checksum: uint32(i / 200)}); ok {
+		ids, ok := (Sampler{Ratio: 0.01}).SamplesRoot(&Entry{
+			Topic: fmt.Sprint(i % 2), SequenceID: uint64(i / 2 % 100), Checksum: uint32(i / 200),
+		})
+		if ok {
 			traces[ids.TraceID().String()] = true
 		}
 	}

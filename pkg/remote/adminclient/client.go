@@ -86,8 +86,8 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// Do calls any route. The path is escaped, and may have a query. A body that is not nil is sent as JSON. The answer is decoded into
-// answer unless that is nil or the answer is empty; a *string gets the text as it came.
+// Do calls any route. The path is escaped, and may have a query. A body that is not nil is sent as JSON. The answer is decoded
+// into answer unless that is nil or the answer is empty; a *string gets the text as it came.
 func (c *Client) Do(ctx context.Context, method, path string, body, answer any) error {
 	var content []byte
 	if body != nil {

@@ -32,7 +32,8 @@ func serve(t *testing.T, secure bool, answer http.HandlerFunc) *broker {
 		b.last.Store(fmt.Sprint(r.Method, " ", r.RequestURI, " ", r.Header.Get("Authorization"), " ", string(body)))
 		answer(w, r)
 	}))
-	if t.Cleanup(b.Close); secure {
+	t.Cleanup(b.Close)
+	if secure {
 		b.StartTLS()
 	} else {
 		b.Start()
@@ -56,9 +57,14 @@ func redirect(status int, to *broker) http.HandlerFunc {
 }
 
 func clientOf(t *testing.T, brokers ...*broker) *Client {
-	o := Options{TLS: &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}, Authorization: func() (string, error) { return "Bearer t", nil }}
+	o := Options{
+		TLS: &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}, Authorization: func() (string, error) {
+			return "Bearer t", nil
+		},
+	}
 	for _, b := range brokers {
-		if o.URLs = append(o.URLs, b.URL); b.TLS != nil {
+		o.URLs = append(o.URLs, b.URL)
+		if b.TLS != nil {
 			o.TLS.RootCAs.AddCert(b.Certificate())
 		}
 	}
@@ -82,8 +88,11 @@ func TestARedirectKeepsMethodBodyAndCredentials(t *testing.T) {
 
 func TestRedirectsThatAreNotFollowed(t *testing.T) {
 	plain := serve(t, false, answer(200, ""))
-	for first, want := range map[*broker]error{serve(t, true, redirect(307, plain)): ErrDowngrade, serve(t, false, redirect(302, plain)): ErrBadAnswer} {
-		if err := clientOf(t, first).DeleteTopic(t.Context(), Topic{Name: topic}, false); !errors.Is(err, want) || plain.requests.Load() > 0 {
+	for first, want := range map[*broker]error{
+		serve(t, true, redirect(307, plain)): ErrDowngrade, serve(t, false, redirect(302, plain)): ErrBadAnswer,
+	} {
+		err := clientOf(t, first).DeleteTopic(t.Context(), Topic{Name: topic}, false)
+		if !errors.Is(err, want) || plain.requests.Load() > 0 {
 			t.Errorf("got %v, want %v; %d requests were passed on", err, want, plain.requests.Load())
 		}
 	}
@@ -113,7 +122,8 @@ func TestOnlyWhatCannotActTwiceIsRepeated(t *testing.T) {
 }
 
 func TestAnswersOfOtherServers(t *testing.T) {
-	if _, err := clientOf(t, serve(t, false, answer(401, "<html>…</html>"))).Tenants(t.Context()); StatusOf(err) != 401 || err.Error() != "401 Unauthorized" {
+	if _, err := clientOf(t, serve(t, false, answer(401, "<html>…</html>"))).Tenants(t.Context()); StatusOf(err) != 401 ||
+		err.Error() != "401 Unauthorized" {
 		t.Errorf("a page of HTML: %v", err)
 	}
 	if _, err := clientOf(t, serve(t, false, answer(200, "<html>"))).Tenants(t.Context()); !errors.Is(err, ErrBadAnswer) {

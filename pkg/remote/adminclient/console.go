@@ -298,7 +298,8 @@ func (c *Client) LastMessages(ctx context.Context, t naming.TopicName, n int64, 
 			Messages []StoredMessage
 			Next     string
 			End      bool
-		}](ctx, c, fmt.Sprint(ownRoot, "/messages/", topicSegments(t), "?direction=backward&maxValueBytes=1&limit=", min(n, 1000), "&", from))
+		}](ctx, c,
+			fmt.Sprint(ownRoot, "/messages/", topicSegments(t), "?direction=backward&maxValueBytes=1&limit=", min(n, 1000), "&", from))
 		for _, m := range page.Messages {
 			each(m)
 		}

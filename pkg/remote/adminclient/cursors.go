@@ -82,7 +82,8 @@ func (c *Client) InternalStats(ctx context.Context, t naming.TopicName) (Interna
 		if err != nil {
 			name = encoded
 		}
-		if stats.Cursors[name], err = parseCursor(cursor.MarkDeletePosition, cursor.IndividuallyDeletedMessages); err != nil {
+		stats.Cursors[name], err = parseCursor(cursor.MarkDeletePosition, cursor.IndividuallyDeletedMessages)
+		if err != nil {
 			return stats, err
 		}
 	}
@@ -92,7 +93,8 @@ func (c *Client) InternalStats(ctx context.Context, t naming.TopicName) (Interna
 
 // parseCursor reads ranges such as [(3:1..3:4],(3:6..3:7]].
 func parseCursor(mark, ranges string) (c Cursor, err error) {
-	if c.Acknowledged, err = parsePosition(mark); err != nil {
+	c.Acknowledged, err = parsePosition(mark)
+	if err != nil {
 		return c, err
 	}
 	for _, text := range strings.Split(ranges, "(")[1:] {
@@ -116,7 +118,9 @@ func parsePosition(text string) (Position, error) {
 }
 
 // CreateSubscriptionAtStart fails if the subscription exists.
-func (c *Client) CreateSubscriptionAtStart(ctx context.Context, t naming.TopicName, subscription string, properties map[string]string) error {
+func (c *Client) CreateSubscriptionAtStart(
+	ctx context.Context, t naming.TopicName, subscription string, properties map[string]string,
+) error {
 	return c.Do(ctx, http.MethodPut, subscriptionPath(t, subscription), struct {
 		Position
 		Properties map[string]string `json:"properties,omitempty"`

@@ -61,7 +61,8 @@ func (c *Client) topicNames(ctx context.Context, path string) ([]naming.TopicNam
 	}
 	names := make([]naming.TopicName, len(texts))
 	for i, text := range texts {
-		if names[i], err = naming.ParseTopicName(text); err != nil {
+		names[i], err = naming.ParseTopicName(text)
+		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrBadAnswer, err)
 		}
 	}

@@ -80,7 +80,8 @@ func New(o Options) (*Client, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	c := &Client{opts: o, conns: map[route]*conn{}, secure: strings.HasPrefix(o.URL, "pulsar+ssl://")}
 	var err error
-	if c.seeds, err = Addresses(o.URL); err != nil {
+	c.seeds, err = Addresses(o.URL)
+	if err != nil {
 		return nil, err
 	}
 	c.life, c.stop = context.WithCancel(context.Background())
@@ -131,7 +132,10 @@ func (c *Client) connect(ctx context.Context, r route) (*conn, error) {
 	if cn == nil || cn.life.Err() != nil {
 		cn = newConn(c, r)
 		c.conns[r] = cn
-		c.tasks.Go(func() { cn.run(); c.forget(cn) })
+		c.tasks.Go(func() {
+			cn.run()
+			c.forget(cn)
+		})
 	}
 	c.mu.Unlock()
 	select {
@@ -225,7 +229,10 @@ func (c *Client) refreshWhile(ctx context.Context, f func()) {
 	context.AfterFunc(wait, func() {
 		cancel()
 		if ctx.Err() == nil {
-			c.spawn(func() { f(); c.refreshWhile(ctx, f) })
+			c.spawn(func() {
+				f()
+				c.refreshWhile(ctx, f)
+			})
 		}
 	})
 }

@@ -93,7 +93,8 @@ func (g *stage) fill(p *Producer, from, to int) (ids []MessageID) {
 	ids = make([]MessageID, to-from)
 	for i := from; i < to; i++ {
 		g.ok(p.SendAsync(g.ctx, &Outgoing{Payload: []byte(strconv.Itoa(i))}, func(id MessageID, err error) {
-			if ids[i-from] = id; err != nil {
+			ids[i-from] = id
+			if err != nil {
 				g.Error(err)
 			}
 		}))
@@ -143,14 +144,21 @@ func TestMessagesArriveWhole(t *testing.T) {
 		for kind := range pulsarpb.CompressionType(5) {
 			for _, batch := range []int{0, 10} {
 				topic := fmt.Sprint("t", kind, batch)
-				p := must(g.NewProducer(g.ctx, ProducerOptions{Topic: topic, Name: "p", Compression: kind, BatchMessages: batch, Schema: &Schema{Type: pulsarpb.Schema_String}}))
+				p := must(g.NewProducer(g.ctx, ProducerOptions{
+					Topic: topic, Name: "p", Compression: kind, BatchMessages: batch, Schema: &Schema{Type: pulsarpb.Schema_String},
+				}))
 				r := must(g.NewReader(g.ctx, ReaderOptions{Topics: []string{topic}}))
-				out := &Outgoing{Payload: bytes.Repeat([]byte("abc"), 100), Key: "k", Properties: map[string]string{"a": "b"}, EventTime: time.UnixMilli(7)}
+				out := &Outgoing{
+					Payload: bytes.Repeat([]byte("abc"), 100), Key: "k", Properties: map[string]string{"a": "b"}, EventTime: time.UnixMilli(7),
+				}
 				g.ok(p.SendAsync(g.ctx, &Outgoing{NullValue: true}, func(MessageID, error) {}))
 				id := must(p.Send(g.ctx, out))
 				all := g.drain(r)
-				if m := all[len(all)-1]; len(all) != 2 || !all[0].NullValue || all[0].HasKey || m.ID != id || !bytes.Equal(m.Payload, out.Payload) || m.Key != "k" ||
-					m.Properties["a"] != "b" || !m.EventTime.Equal(out.EventTime) || m.Producer != "p" || m.SequenceID != 1 || m.SchemaVersion != 0 {
+				m := all[len(all)-1]
+				if len(all) != 2 || !all[0].NullValue || all[0].HasKey || m.ID != id ||
+					!bytes.Equal(m.Payload, out.Payload) || m.Key != "k" ||
+					m.Properties["a"] != "b" || !m.EventTime.Equal(out.EventTime) || m.Producer != "p" || m.SequenceID != 1 ||
+					m.SchemaVersion != 0 {
 					t.Errorf("%s: %d messages, %+v", topic, len(all), m)
 				}
 				if s, version, err := g.Schema(g.ctx, topic, LatestSchema); err != nil || version != 0 || s.Type != pulsarpb.Schema_String {
@@ -177,10 +185,12 @@ func TestOrderHoldsAcrossUnloadsAndLostConnections(t *testing.T) {
 			if i > next || m.ID.Compare(last.Position) < 0 || m.ID.Position == last.Position && m.ID.BatchIndex <= last.BatchIndex {
 				t.Fatalf("message %d as %v after %v, and %d is due", i, m.ID, last, next)
 			}
-			if last = m.ID; i < next { // its receipt was lost
+			last = m.ID
+			if i < next { // its receipt was lost
 				continue
 			}
-			if next++; next%100 == 30 {
+			next++
+			if next%100 == 30 {
 				g.cut(false)
 			} else if next%100 == 70 {
 				_ = g.broker.Topics.Admin.Unload(g.ctx, name("t"))
@@ -318,7 +328,8 @@ func TestQueueIsBoundedInBytes(t *testing.T) {
 				synctest.Wait()
 				held := k.QueuedBytes()
 				if m := must(k.Receive(g.ctx)); held > 2*limit || m.SequenceID != i+2 || m.Redeliveries != 0 {
-					t.Fatalf("%v: %d bytes held; message %d, delivered %d times before, instead of %d", kind, held, m.SequenceID, m.Redeliveries, i+2)
+					t.Fatalf("%v: %d bytes held; message %d, delivered %d times before, instead of %d", kind, held,
+						m.SequenceID, m.Redeliveries, i+2)
 				}
 			}
 			g.wants(k, "")
@@ -372,7 +383,8 @@ func TestReaderStarts(t *testing.T) {
 				if has := must(r.HasNext(g.ctx)); has != (want != "") {
 					t.Errorf("HasNext before %q: %v", want, has)
 				}
-				if g.wants(r, want); must(r.HasNext(g.ctx)) {
+				g.wants(r, want)
+				if must(r.HasNext(g.ctx)) {
 					t.Errorf("more after %q", want)
 				}
 				g.ok(r.Seek(g.ctx, ids[4]))
@@ -390,7 +402,9 @@ func TestReaderStarts(t *testing.T) {
 
 func TestChunksAreJoinedAndAcknowledged(t *testing.T) {
 	onStage(t, func(g *stage) {
-		k := must(g.Subscribe(g.ctx, ConsumerOptions{Topics: []string{"t"}, Subscription: "s", Type: pulsarpb.CommandSubscribe_Shared, QueueSize: 1}))
+		k := must(g.Subscribe(g.ctx, ConsumerOptions{
+			Topics: []string{"t"}, Subscription: "s", Type: pulsarpb.CommandSubscribe_Shared, QueueSize: 1,
+		}))
 		p := must(g.NewProducer(g.ctx, ProducerOptions{Topic: "t"}))
 		for i, chunk := range []string{"a0", "b0", "a1", "a1", "b1", "b2", "a2"} {
 			g.ok(p.SendEntry(g.ctx, &pulsarpb.MessageMetadata{
@@ -418,16 +432,18 @@ func TestPatternFollowsTopicsThatItMayRead(t *testing.T) {
 		send("a1", 1)
 		send("xa", 2)
 		denied := errors.New("denied")
-		o := ConsumerOptions{Pattern: "a.*", Subscription: "s", Earliest: true, Allow: func(_ context.Context, topic naming.TopicName) error {
-			return map[string]error{"a-secret": denied}[topic.Local]
-		}}
+		o := ConsumerOptions{Pattern: "a.*", Subscription: "s", Earliest: true,
+			Allow: func(_ context.Context, topic naming.TopicName) error {
+				return map[string]error{"a-secret": denied}[topic.Local]
+			}}
 		k := must(g.Subscribe(g.ctx, o))
 		g.wants(k, "1")
 		send("a2", 3)
 		send("a-secret", 4)
 		g.ok(g.broker.Topics.Admin.DeleteTopic(g.ctx, name("a1"), true))
 		time.Sleep(time.Minute)
-		if g.wants(k, "3"); !slices.Equal(k.Topics(), []naming.TopicName{name("a2")}) {
+		g.wants(k, "3")
+		if !slices.Equal(k.Topics(), []naming.TopicName{name("a2")}) {
 			t.Error(k.Topics())
 		}
 		if _, err := g.Subscribe(g.ctx, o); !errors.Is(err, denied) {
@@ -438,7 +454,8 @@ func TestPatternFollowsTopicsThatItMayRead(t *testing.T) {
 
 func TestRefusalsAndTheEndOfATopic(t *testing.T) {
 	onStage(t, func(g *stage) {
-		if _, err := g.NewReader(g.ctx, ReaderOptions{Topics: []string{"t"}, NoCreate: true}); !HasCode(err, pulsarpb.ServerError_TopicNotFound) {
+		if _, err := g.NewReader(g.ctx, ReaderOptions{Topics: []string{"t"}, NoCreate: true}); !HasCode(err,
+			pulsarpb.ServerError_TopicNotFound) {
 			t.Error(err)
 		}
 		p := must(g.NewProducer(g.ctx, ProducerOptions{Topic: "t", Name: "p"}))
@@ -451,10 +468,12 @@ func TestRefusalsAndTheEndOfATopic(t *testing.T) {
 		r := must(g.NewReader(g.ctx, ReaderOptions{Topics: []string{"t"}}))
 		g.fill(p, 0, 2)
 		must(g.broker.Topics.Admin.Terminate(g.ctx, name("t")))
-		if <-p.Done(); !HasCode(p.Err(), pulsarpb.ServerError_TopicTerminatedError) || r.EndOfTopic() {
+		<-p.Done()
+		if !HasCode(p.Err(), pulsarpb.ServerError_TopicTerminatedError) || r.EndOfTopic() {
 			t.Error(p.Err(), r.EndOfTopic())
 		}
-		if g.wants(r, "0 1"); !r.EndOfTopic() {
+		g.wants(r, "0 1")
+		if !r.EndOfTopic() {
 			t.Error("no end")
 		}
 	})
@@ -507,7 +526,8 @@ func TestCredentialsAreRenewedOnTheSameConnection(t *testing.T) {
 		began := time.Now()
 		wrong := must(New(Options{URL: g.Options().URL, Dial: g.pipe, Credentials: Token("wrong")}))
 		defer wrong.Close()
-		if _, err := wrong.Partitions(g.ctx, "t"); !HasCode(err, pulsarpb.ServerError_AuthenticationError) || time.Since(began) > time.Second {
+		_, err := wrong.Partitions(g.ctx, "t")
+		if !HasCode(err, pulsarpb.ServerError_AuthenticationError) || time.Since(began) > time.Second {
 			t.Error(err, time.Since(began))
 		}
 		g.cut(false)
@@ -517,7 +537,8 @@ func TestCredentialsAreRenewedOnTheSameConnection(t *testing.T) {
 		defer c.Close()
 		p := must(c.NewProducer(g.ctx, ProducerOptions{Topic: "t"}))
 		time.Sleep(7 * time.Minute)
-		if g.fill(p, 0, 1); len(g.pipes) != 1 {
+		g.fill(p, 0, 1)
+		if len(g.pipes) != 1 {
 			t.Errorf("%d connections", len(g.pipes))
 		}
 	}, func(o *brokertest.Options) {
@@ -528,12 +549,14 @@ func TestCredentialsAreRenewedOnTheSameConnection(t *testing.T) {
 func TestSeedsListenersAndIdleConnections(t *testing.T) {
 	onStage(t, func(g *stage) {
 		var dialed []string
-		c := must(New(Options{URL: "pulsar://dead:1,seed:2", ListenerName: "outside", Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			if dialed = append(dialed, address); address == "dead:1" {
-				return nil, errors.New("refused")
-			}
-			return g.pipe(ctx, address)
-		}}))
+		c := must(New(Options{URL: "pulsar://dead:1,seed:2", ListenerName: "outside",
+			Dial: func(ctx context.Context, address string) (net.Conn, error) {
+				dialed = append(dialed, address)
+				if address == "dead:1" {
+					return nil, errors.New("refused")
+				}
+				return g.pipe(ctx, address)
+			}}))
 		defer c.Close()
 		p := must(c.NewProducer(g.ctx, ProducerOptions{Topic: "a"}))
 		must(c.Subscribe(g.ctx, ConsumerOptions{Topics: []string{"b"}, Subscription: "s"}))

@@ -62,8 +62,9 @@ type outFrame struct {
 
 func newConn(c *Client, r route) *conn {
 	cn := &conn{
-		client: c, route: r, ready: make(chan struct{}), wake: make(chan struct{}, 1), maxMessageSize: entryformat.DefaultMaxMessageSize,
-		requests: map[uint64]chan *pulsarpb.BaseCommand{}, links: map[uint64]*link{}, lastUsed: time.Now(),
+		client: c, route: r, ready: make(chan struct{}), wake: make(chan struct{}, 1),
+		maxMessageSize: entryformat.DefaultMaxMessageSize,
+		requests:       map[uint64]chan *pulsarpb.BaseCommand{}, links: map[uint64]*link{}, lastUsed: time.Now(),
 	}
 	cn.life, cn.end = context.WithCancelCause(c.life)
 	return cn
@@ -131,8 +132,11 @@ func (r activityReader) Read(b []byte) (int, error) {
 
 func (cn *conn) handshake(in *bufio.Reader) error {
 	connect := &pulsarpb.CommandConnect{
-		ClientVersion: &cn.client.opts.Version, ProtocolVersion: new(int32(protocol.Version)), ProxyToBrokerUrl: optional(cn.route.broker),
-		FeatureFlags: &pulsarpb.FeatureFlags{SupportsAuthRefresh: new(true), SupportsReplDedupByLidAndEid: optional(cn.client.opts.Replicator)},
+		ClientVersion: &cn.client.opts.Version, ProtocolVersion: new(int32(protocol.Version)),
+		ProxyToBrokerUrl: optional(cn.route.broker),
+		FeatureFlags: &pulsarpb.FeatureFlags{
+			SupportsAuthRefresh: new(true), SupportsReplDedupByLidAndEid: optional(cn.client.opts.Replicator),
+		},
 	}
 	shown, err := cn.credentials()
 	if err != nil {
@@ -391,7 +395,8 @@ func (cn *conn) nextFrame() (f outFrame, ok bool) {
 		return f, false
 	}
 	f, cn.out[0] = cn.out[0], outFrame{}
-	if cn.out = cn.out[1:]; len(cn.out) < maxUnwritten/2 {
+	cn.out = cn.out[1:]
+	if len(cn.out) < maxUnwritten/2 {
 		cn.room.raise()
 	}
 	return f, true

@@ -101,8 +101,10 @@ func (c *Client) NewReader(ctx context.Context, o ReaderOptions) (*Consumer, err
 		from.id = Latest()
 	}
 	return c.newConsumer(ctx, ConsumerOptions{
-		Topics: o.Topics, Pattern: o.Pattern, Subscription: cmp.Or(o.Subscription, "reader-"+rand.Text()[:12]), NonDurable: true, Name: o.Name, Metadata: o.Metadata,
-		ReadCompacted: o.ReadCompacted, NoCreate: o.NoCreate, QueueSize: o.QueueSize, QueueBytes: o.QueueBytes, Allow: o.Allow, ConnectionGroup: o.ConnectionGroup,
+		Topics: o.Topics, Pattern: o.Pattern, Subscription: cmp.Or(o.Subscription, "reader-"+rand.Text()[:12]), NonDurable: true,
+		Name: o.Name, Metadata: o.Metadata,
+		ReadCompacted: o.ReadCompacted, NoCreate: o.NoCreate, QueueSize: o.QueueSize, QueueBytes: o.QueueBytes, Allow: o.Allow,
+		ConnectionGroup: o.ConnectionGroup,
 	}, from, true)
 }
 
@@ -116,7 +118,9 @@ type start struct {
 func (c *Client) newConsumer(ctx context.Context, o ConsumerOptions, from start, reader bool) (*Consumer, error) {
 	o.QueueSize, o.QueueBytes = cmp.Or(o.QueueSize, 1000), cmp.Or(o.QueueBytes, 16<<20)
 	o.Name = cmp.Or(o.Name, rand.Text()[:8])
-	k := &Consumer{client: c, opts: o, reader: reader, partitions: map[string]*partitionConsumer{}, receiving: make(chan struct{}, 1)}
+	k := &Consumer{
+		client: c, opts: o, reader: reader, partitions: map[string]*partitionConsumer{}, receiving: make(chan struct{}, 1),
+	}
 	if err := k.parseTopics(); err != nil {
 		return nil, err
 	}
@@ -125,7 +129,8 @@ func (c *Client) newConsumer(ctx context.Context, o ConsumerOptions, from start,
 		return nil, err
 	}
 	if len(names) != 1 && !from.id.isEnd() {
-		return nil, fmt.Errorf("%w: a message id is valid in one partition only, and there are %d: name the partition", ErrBadOption, len(names))
+		return nil, fmt.Errorf("%w: a message id is valid in one partition only, and there are %d: name the partition",
+			ErrBadOption, len(names))
 	}
 	k.life, k.end = context.WithCancelCause(c.life)
 	err = forAll(names, func(name naming.TopicName) error { return k.allow(ctx, name) })
@@ -224,7 +229,8 @@ func (k *Consumer) refresh() {
 		}
 	}
 	if err != nil && k.life.Err() == nil {
-		k.client.opts.Logger.Debug("new partitions and topics are not yet subscribed to", "subscription", k.opts.Subscription, "error", err)
+		k.client.opts.Logger.Debug("new partitions and topics are not yet subscribed to", "subscription",
+			k.opts.Subscription, "error", err)
 	}
 }
 
@@ -242,7 +248,8 @@ func (k *Consumer) Topics() (names []naming.TopicName) {
 	return names
 }
 
-// ordered is true for the types of subscription that deliver in order, and can only begin again at the first unacknowledged message.
+// ordered is true for the types of subscription that deliver in order, and can only begin again at the first unacknowledged
+// message.
 func (k *Consumer) ordered() bool {
 	return k.opts.Type == pulsarpb.CommandSubscribe_Exclusive || k.opts.Type == pulsarpb.CommandSubscribe_Failover
 }
@@ -256,7 +263,8 @@ func (k *Consumer) Err() error { return endOf(k.life) }
 // Receive waits for the next message.
 func (k *Consumer) Receive(ctx context.Context) (m *Message, err error) {
 	err = k.whenReady(ctx, nil, func() {
-		if m = k.ready.next(); k.ready.count == 0 {
+		m = k.ready.next()
+		if k.ready.count == 0 {
 			k.ready = nil
 			k.partitions[m.ID.Topic].entryDone(m.ID.Position)
 		}
@@ -308,12 +316,17 @@ func (k *Consumer) EndOfTopic() bool {
 	return len(k.partitions) > 0 && len(k.queue) == 0 && k.ready == nil
 }
 
-// Unsubscribe deletes the subscription and closes the consumer. After an error the consumer goes on, with the partitions that are left.
+// Unsubscribe deletes the subscription and closes the consumer. After an error the consumer goes on, with the partitions that are
+// left.
 func (k *Consumer) Unsubscribe(ctx context.Context) error {
 	err := forAll(k.all(), func(pc *partitionConsumer) error {
 		return pc.link.exclusively(ctx, func(ctx context.Context) error {
 			_, err := pc.link.request(ctx, func(id uint64, request *uint64) *pulsarpb.BaseCommand {
-				return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_UNSUBSCRIBE.Enum(), Unsubscribe: &pulsarpb.CommandUnsubscribe{ConsumerId: &id, RequestId: request}}
+				return &pulsarpb.BaseCommand{
+					Type: pulsarpb.BaseCommand_UNSUBSCRIBE.Enum(), Unsubscribe: &pulsarpb.CommandUnsubscribe{
+						ConsumerId: &id, RequestId: request,
+					},
+				}
 			})
 			if err == nil {
 				pc.leave()

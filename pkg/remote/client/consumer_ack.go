@@ -169,8 +169,8 @@ func (pc *partitionConsumer) entryDone(p Position) {
 	}
 }
 
-// Redeliver has messages delivered again, each with the unacknowledged rest of its batch. On an Exclusive or Failover subscription,
-// all unacknowledged messages of their partitions come again.
+// Redeliver has messages delivered again, each with the unacknowledged rest of its batch. On an Exclusive or Failover
+// subscription, all unacknowledged messages of their partitions come again.
 func (k *Consumer) Redeliver(ids ...MessageID) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -230,7 +230,9 @@ func (pc *partitionConsumer) redeliver(positions []Position) {
 
 func (pc *partitionConsumer) sendRedeliver(cmd *pulsarpb.CommandRedeliverUnacknowledgedMessages) {
 	cmd.ConsumerId = new(pc.session.id)
-	pc.send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_REDELIVER_UNACKNOWLEDGED_MESSAGES.Enum(), RedeliverUnacknowledgedMessages: cmd})
+	pc.send(&pulsarpb.BaseCommand{
+		Type: pulsarpb.BaseCommand_REDELIVER_UNACKNOWLEDGED_MESSAGES.Enum(), RedeliverUnacknowledgedMessages: cmd,
+	})
 }
 
 func encodeAll(positions []Position) (ids []*pulsarpb.MessageIdData) {

@@ -54,7 +54,8 @@ func (k *Consumer) boundAssemblies() {
 	}
 	for len(k.chunked) > maxAssemblies || size > entryformat.MaxUncompressedSize {
 		a := k.chunked[0]
-		k.client.opts.Logger.Warn("a chunked message is too large or was never finished, and is passed over", "topic", a.partition.topic, "uuid", a.uuid)
+		k.client.opts.Logger.Warn("a chunked message is too large or was never finished, and is passed over", "topic",
+			a.partition.topic, "uuid", a.uuid)
 		size -= len(a.body) + 16*len(a.chunks)
 		k.chunked = slices.Delete(k.chunked, 0, 1)
 	}

@@ -35,7 +35,8 @@ func (pc *partitionConsumer) arrive(e *entry, epoch *uint64) {
 			pc.spilled = append(pc.spilled, e.position)
 		}
 	default:
-		if pc.repeated = nil; pc.arrived == nil || e.position.compare(*pc.arrived) > 0 {
+		pc.repeated = nil
+		if pc.arrived == nil || e.position.compare(*pc.arrived) > 0 {
 			pc.arrived = new(e.position)
 		}
 		e.redeliveries = max(0, e.redeliveries-pc.spills[e.position])
@@ -88,7 +89,9 @@ func (pc *partitionConsumer) fill() {
 	if n := pc.wanted(); n > 0 {
 		pc.permits += n
 		pc.send(&pulsarpb.BaseCommand{
-			Type: pulsarpb.BaseCommand_FLOW.Enum(), Flow: &pulsarpb.CommandFlow{ConsumerId: new(pc.session.id), MessagePermits: new(uint32(n))},
+			Type: pulsarpb.BaseCommand_FLOW.Enum(), Flow: &pulsarpb.CommandFlow{
+				ConsumerId: new(pc.session.id), MessagePermits: new(uint32(n)),
+			},
 		})
 	}
 }

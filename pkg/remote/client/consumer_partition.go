@@ -63,8 +63,10 @@ func (pc *partitionConsumer) subscribeCommand(id uint64) (_ *pulsarpb.CommandSub
 	defer k.mu.Unlock()
 	pc.reachedEnd = false
 	cmd := &pulsarpb.CommandSubscribe{
-		Topic: &pc.topic, Subscription: &o.Subscription, SubType: &o.Type, ConsumerId: &id, ConsumerName: &o.Name, PriorityLevel: optional(o.Priority),
-		Durable: new(!o.NonDurable), ReadCompacted: optional(o.ReadCompacted), ConsumerEpoch: new(pc.epoch), Metadata: pairsOf(o.Metadata),
+		Topic: &pc.topic, Subscription: &o.Subscription, SubType: &o.Type, ConsumerId: &id, ConsumerName: &o.Name,
+		PriorityLevel: optional(o.Priority),
+		Durable:       new(!o.NonDurable), ReadCompacted: optional(o.ReadCompacted), ConsumerEpoch: new(pc.epoch),
+		Metadata: pairsOf(o.Metadata),
 		// A partition of a topic that exists may have to be created.
 		ForceTopicCreation: new(k.pattern == nil && (!o.NoCreate || pc.link.topic.Partition >= 0)),
 	}
@@ -122,7 +124,9 @@ func (pc *partitionConsumer) leave() {
 
 func (*partitionConsumer) closeCommand(id uint64, request *uint64) *pulsarpb.BaseCommand {
 	return &pulsarpb.BaseCommand{
-		Type: pulsarpb.BaseCommand_CLOSE_CONSUMER.Enum(), CloseConsumer: &pulsarpb.CommandCloseConsumer{ConsumerId: &id, RequestId: request},
+		Type: pulsarpb.BaseCommand_CLOSE_CONSUMER.Enum(), CloseConsumer: &pulsarpb.CommandCloseConsumer{
+			ConsumerId: &id, RequestId: request,
+		},
 	}
 }
 

@@ -65,7 +65,8 @@ func (pc *partitionConsumer) seek(ctx context.Context, to start) error {
 			l.restart(s)
 		}
 		k.mu.Lock()
-		if pc.seeking = false; err == nil {
+		pc.seeking = false
+		if err == nil {
 			pc.discardQueued()
 			pc.from, pc.arrived, pc.repeated, pc.acks = to, nil, nil, acks{}
 		}
@@ -79,7 +80,9 @@ func (pc *partitionConsumer) seek(ctx context.Context, to start) error {
 
 func lastIDCommand(id uint64, request *uint64) *pulsarpb.BaseCommand {
 	return &pulsarpb.BaseCommand{
-		Type: pulsarpb.BaseCommand_GET_LAST_MESSAGE_ID.Enum(), GetLastMessageId: &pulsarpb.CommandGetLastMessageId{ConsumerId: &id, RequestId: request},
+		Type: pulsarpb.BaseCommand_GET_LAST_MESSAGE_ID.Enum(), GetLastMessageId: &pulsarpb.CommandGetLastMessageId{
+			ConsumerId: &id, RequestId: request,
+		},
 	}
 }
 
@@ -100,7 +103,8 @@ func (k *Consumer) lastIDs(ctx context.Context) (map[*partitionConsumer]*pulsarp
 	})
 }
 
-// LastMessageIDs returns the id of the last message of each persistent partition, by its name. That of an empty one has the entry -1.
+// LastMessageIDs returns the id of the last message of each persistent partition, by its name. That of an empty one has the entry
+// -1.
 func (k *Consumer) LastMessageIDs(ctx context.Context) (map[string]MessageID, error) {
 	answers, err := k.lastIDs(ctx)
 	if err != nil {
@@ -109,7 +113,9 @@ func (k *Consumer) LastMessageIDs(ctx context.Context) (map[string]MessageID, er
 	ids := make(map[string]MessageID, len(answers))
 	for pc, answer := range answers {
 		last := answer.GetLastMessageId()
-		ids[pc.topic] = MessageID{Position: positionOf(last), Topic: pc.topic, Partition: int32(pc.link.topic.Partition), BatchIndex: last.GetBatchIndex()}
+		ids[pc.topic] = MessageID{
+			Position: positionOf(last), Topic: pc.topic, Partition: int32(pc.link.topic.Partition), BatchIndex: last.GetBatchIndex(),
+		}
 	}
 	return ids, nil
 }
@@ -128,7 +134,8 @@ func (k *Consumer) HasNext(ctx context.Context) (has bool, _ error) {
 	err = k.whenReady(ctx, func() bool {
 		for pc, answer := range answers {
 			last, acked := positionOf(answer.GetLastMessageId()), answer.GetConsumerMarkDeletePosition()
-			if last.Entry >= 0 && (acked == nil || positionOf(acked).compare(last) < 0) && (pc.arrived == nil || pc.arrived.compare(last) < 0) {
+			if last.Entry >= 0 && (acked == nil || positionOf(acked).compare(last) < 0) &&
+				(pc.arrived == nil || pc.arrived.compare(last) < 0) {
 				return false
 			}
 		}

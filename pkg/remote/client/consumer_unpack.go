@@ -37,7 +37,8 @@ func newEntry(pc *partitionConsumer, cmd *pulsarpb.CommandMessage, payload []byt
 		partition: pc, position: positionOf(cmd.MessageId), unacked: cmd.AckSet, redeliveries: int(cmd.GetRedeliveryCount()),
 		permits: 1, size: len(payload) + entryOverhead,
 	}
-	if e.err = e.section.Parse(payload); e.err == nil {
+	e.err = e.section.Parse(payload)
+	if e.err == nil {
 		e.err = cmp.Or(e.section.Verify(), e.meta.Parse(e.section.Metadata))
 	}
 	if e.err == nil {
@@ -81,12 +82,14 @@ func (k *Consumer) unpackNext() {
 		k.damage = e.damaged(err)
 		return
 	} else if err != nil {
-		k.client.opts.Logger.Warn("an entry cannot be read and is skipped", "topic", pc.topic, "ledger", e.position.Ledger, "entry", e.position.Entry, "error", err)
+		k.client.opts.Logger.Warn("an entry cannot be read and is skipped", "topic", pc.topic, "ledger", e.position.Ledger, "entry",
+			e.position.Entry, "error", err)
 	}
 	if e.position.compare(from.id.Position) > 0 { // if the subscription is moved back later, nothing is left out
 		pc.from.inclusive, pc.from.id.BatchIndex = true, -1
 	}
-	if k.ready = u; u == nil {
+	k.ready = u
+	if u == nil {
 		pc.skip(append(e.earlierChunks, e.position)...)
 		pc.entryDone(e.position)
 	} else if !k.reader && pc.link.topic.IsPersistent() {
@@ -127,7 +130,9 @@ func (e *entry) unpack(from start) (*unpacked, error) {
 		return nil, err
 	}
 	u := &unpacked{count: 1, Message: Message{
-		ID:      MessageID{Position: e.position, Topic: e.partition.topic, Partition: int32(e.partition.link.topic.Partition), BatchIndex: -1},
+		ID: MessageID{
+			Position: e.position, Topic: e.partition.topic, Partition: int32(e.partition.link.topic.Partition), BatchIndex: -1,
+		},
 		Payload: e.section.Body, NullValue: meta.GetNullValue(), Properties: mapOf(meta.Properties), OrderingKey: meta.OrderingKey,
 		Key: meta.GetPartitionKey(), HasKey: meta.PartitionKey != nil, KeyBase64: meta.GetPartitionKeyB64Encoded(),
 		PublishTime: timeOf(meta.GetPublishTime()), EventTime: timeOf(meta.GetEventTime()), Producer: meta.GetProducerName(),
@@ -140,8 +145,11 @@ func (e *entry) unpack(from start) (*unpacked, error) {
 	var err error
 	if e.meta.Encrypted {
 		u.Encryption = meta
-	} else if u.Payload, err = entryformat.Decompress(e.meta.Compression, u.Payload, e.meta.UncompressedSize); err != nil {
-		return nil, err
+	} else {
+		u.Payload, err = entryformat.Decompress(e.meta.Compression, u.Payload, e.meta.UncompressedSize)
+		if err != nil {
+			return nil, err
+		}
 	}
 	if e.meta.Batch && !e.meta.Encrypted {
 		err = e.scanBatch(u, from)

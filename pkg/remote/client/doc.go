@@ -12,7 +12,8 @@
 //
 //   - The messages of a producer reach each partition in the order of the calls, also across a reconnect. What had no receipt is
 //     sent again, so without deduplication it may be stored twice.
-//   - A reader gets each message once and in order, also across a reconnect. A durable consumer gets again what it had not acknowledged.
+//   - A reader gets each message once and in order, also across a reconnect. A durable consumer gets again what it had not
+//     acknowledged.
 //   - A consumer that does not receive delays no other on its connection, and holds at most twice QueueBytes, one more entry,
 //     the entry that it is reading, and unfinished chunked messages of entryformat.MaxUncompressedSize in all.
 //

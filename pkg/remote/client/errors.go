@@ -40,8 +40,9 @@ func passing(err error) bool {
 	if errors.Is(err, ErrUnreachable) {
 		return false
 	}
-	return errors.Is(err, errDisconnected) || HasCode(err, pulsarpb.ServerError_ServiceNotReady, pulsarpb.ServerError_TooManyRequests,
-		pulsarpb.ServerError_MetadataError, pulsarpb.ServerError_PersistenceError, pulsarpb.ServerError_UnknownError)
+	return errors.Is(err, errDisconnected) ||
+		HasCode(err, pulsarpb.ServerError_ServiceNotReady, pulsarpb.ServerError_TooManyRequests,
+			pulsarpb.ServerError_MetadataError, pulsarpb.ServerError_PersistenceError, pulsarpb.ServerError_UnknownError)
 }
 
 // passingOnReconnect is more patient: the cluster may be restarting, and a broker may still count the old connection.

@@ -159,10 +159,13 @@ func (l *link) reconnect() {
 }
 
 // request sends a command about the producer or consumer, after waiting for a session. The caller has the turn.
-func (l *link) request(ctx context.Context, build func(id uint64, request *uint64) *pulsarpb.BaseCommand) (answer *pulsarpb.BaseCommand, err error) {
+func (l *link) request(
+	ctx context.Context, build func(id uint64, request *uint64) *pulsarpb.BaseCommand,
+) (answer *pulsarpb.BaseCommand, err error) {
 	var s session
 	lostMeanwhile := func(err error) bool {
-		return s.conn == nil && passingOnReconnect(err) || s.conn != nil && passing(err) && !s.has(s.id) || errors.Is(err, errDisconnected)
+		return s.conn == nil && passingOnReconnect(err) || s.conn != nil && passing(err) && !s.has(s.id) ||
+			errors.Is(err, errDisconnected)
 	}
 	err = retry(ctx, lostMeanwhile, func() (err error) {
 		s = session{}

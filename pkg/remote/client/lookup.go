@@ -50,7 +50,9 @@ func (c *Client) Broker(ctx context.Context) (Broker, error) {
 }
 
 // ask sends a request to any broker, again after passing errors. check returns the error within an answer.
-func (c *Client) ask(ctx context.Context, build func(*uint64) *pulsarpb.BaseCommand, check func(*pulsarpb.BaseCommand) error) error {
+func (c *Client) ask(
+	ctx context.Context, build func(*uint64) *pulsarpb.BaseCommand, check func(*pulsarpb.BaseCommand) error,
+) error {
 	ctx, cancel := c.operation(ctx)
 	defer cancel()
 	return retry(ctx, passing, func() error {
@@ -145,9 +147,10 @@ type partitioning struct {
 
 func (c *Client) partitioning(ctx context.Context, name naming.TopicName, create bool) (p partitioning, err error) {
 	err = c.ask(ctx, func(request *uint64) *pulsarpb.BaseCommand {
-		return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_PARTITIONED_METADATA.Enum(), PartitionMetadata: &pulsarpb.CommandPartitionedTopicMetadata{
-			RequestId: request, Topic: new(name.String()), MetadataAutoCreationEnabled: &create, AskKafkaTopic: new(true),
-		}}
+		return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_PARTITIONED_METADATA.Enum(),
+			PartitionMetadata: &pulsarpb.CommandPartitionedTopicMetadata{
+				RequestId: request, Topic: new(name.String()), MetadataAutoCreationEnabled: &create, AskKafkaTopic: new(true),
+			}}
 	}, func(answer *pulsarpb.BaseCommand) error {
 		r := answer.PartitionMetadataResponse
 		if r.GetResponse() == pulsarpb.CommandPartitionedTopicMetadataResponse_Failed {
@@ -181,11 +184,14 @@ func (c *Client) Topics(ctx context.Context, namespace string) ([]string, error)
 	return c.list(ctx, namespace, pulsarpb.CommandGetTopicsOfNamespace_PERSISTENT)
 }
 
-func (c *Client) list(ctx context.Context, namespace string, mode pulsarpb.CommandGetTopicsOfNamespace_Mode) (topics []string, err error) {
+func (c *Client) list(
+	ctx context.Context, namespace string, mode pulsarpb.CommandGetTopicsOfNamespace_Mode,
+) (topics []string, err error) {
 	err = c.ask(ctx, func(request *uint64) *pulsarpb.BaseCommand {
-		return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_GET_TOPICS_OF_NAMESPACE.Enum(), GetTopicsOfNamespace: &pulsarpb.CommandGetTopicsOfNamespace{
-			RequestId: request, Namespace: &namespace, Mode: &mode,
-		}}
+		return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_GET_TOPICS_OF_NAMESPACE.Enum(),
+			GetTopicsOfNamespace: &pulsarpb.CommandGetTopicsOfNamespace{
+				RequestId: request, Namespace: &namespace, Mode: &mode,
+			}}
 	}, func(answer *pulsarpb.BaseCommand) error {
 		topics = answer.GetTopicsOfNamespaceResponse.GetTopics()
 		return nil

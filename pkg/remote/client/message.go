@@ -72,7 +72,8 @@ func ParseMessageID(s string) (MessageID, error) {
 	numbers, parts := [4]int64{2: -1, 3: -1}, strings.SplitN(s, ":", 4)
 	for i, part := range parts {
 		var err error
-		if numbers[i], err = strconv.ParseInt(part, 10, 64>>(i/2)); err != nil || len(parts) < 2 || numbers[i] < -1 {
+		numbers[i], err = strconv.ParseInt(part, 10, 64>>(i/2))
+		if err != nil || len(parts) < 2 || numbers[i] < -1 {
 			return MessageID{}, bad
 		}
 	}
@@ -103,7 +104,9 @@ func MessageIDFromBytes(b []byte) (MessageID, error) {
 	if err := (proto.UnmarshalOptions{RecursionLimit: 4}).Unmarshal(b, &data); err != nil {
 		return MessageID{}, fmt.Errorf("%w: not a serialized message id", ErrBadOption)
 	}
-	id := MessageID{Position: positionOf(&data), Partition: data.GetPartition(), BatchIndex: data.GetBatchIndex(), BatchSize: data.GetBatchSize()}
+	id := MessageID{
+		Position: positionOf(&data), Partition: data.GetPartition(), BatchIndex: data.GetBatchIndex(), BatchSize: data.GetBatchSize(),
+	}
 	if data.FirstChunkMessageId != nil {
 		id.FirstChunk = new(positionOf(data.FirstChunkMessageId))
 	}

@@ -34,8 +34,8 @@ type Receipt struct {
 	Position          Position // its entry is negative if nothing was stored, as for a duplicate
 }
 
-// Pipe is one registration of a producer whose user makes the SEND frames and matches the receipts, as a replicator does. It keeps
-// no message and never reconnects: the first error ends it.
+// Pipe is one registration of a producer whose user makes the SEND frames and matches the receipts, as a replicator does. It
+// keeps no message and never reconnects: the first error ends it.
 type Pipe struct {
 	opts    PipeOptions
 	link    *link
@@ -64,8 +64,9 @@ func (p *Pipe) register(ctx context.Context, s session) error {
 	p.session = s
 	_, err := s.request(ctx, func(request *uint64) *pulsarpb.BaseCommand {
 		return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_PRODUCER.Enum(), Producer: &pulsarpb.CommandProducer{
-			RequestId: request, Topic: new(p.opts.Topic.String()), ProducerId: &s.id, ProducerName: &p.opts.Name, UserProvidedProducerName: new(true),
-			Metadata: pairsOf(p.opts.Metadata), Schema: p.opts.Schema.encode(),
+			RequestId: request, Topic: new(p.opts.Topic.String()), ProducerId: &s.id, ProducerName: &p.opts.Name,
+			UserProvidedProducerName: new(true),
+			Metadata:                 pairsOf(p.opts.Metadata), Schema: p.opts.Schema.encode(),
 			// Else a policy would refuse the producer, whatever it sends. Each entry is still checked.
 			Encrypted: new(true),
 			Epoch:     new(uint64(time.Now().UnixMicro())), // so that it replaces the one of a broker that was killed
@@ -120,9 +121,10 @@ func (p *Pipe) RegisterSchema(ctx context.Context, s *Schema) (version []byte, _
 	ctx, cancel := p.link.client.operation(ctx)
 	defer cancel()
 	answer, err := p.session.request(ctx, func(request *uint64) *pulsarpb.BaseCommand {
-		return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_GET_OR_CREATE_SCHEMA.Enum(), GetOrCreateSchema: &pulsarpb.CommandGetOrCreateSchema{
-			RequestId: request, Topic: new(p.opts.Topic.String()), Schema: s.encode(),
-		}}
+		return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_GET_OR_CREATE_SCHEMA.Enum(),
+			GetOrCreateSchema: &pulsarpb.CommandGetOrCreateSchema{
+				RequestId: request, Topic: new(p.opts.Topic.String()), Schema: s.encode(),
+			}}
 	})
 	if err != nil {
 		return nil, err
@@ -158,7 +160,8 @@ func (p *Pipe) Write(f *Frames) {
 func (p *Pipe) WriteEntry(meta *entryformat.Metadata, appendSection func(frame []byte) []byte) {
 	f := NewFrames()
 	f.Bytes = appendSection(protocol.BeginSend(f.Bytes, &protocol.Send{
-		ProducerID: p.ID(), SequenceID: meta.SequenceID, HighestSequenceID: meta.HighestSequenceID, NumMessages: meta.NumMessages, IsChunk: meta.Chunks > 1,
+		ProducerID: p.ID(), SequenceID: meta.SequenceID, HighestSequenceID: meta.HighestSequenceID, NumMessages: meta.NumMessages,
+		IsChunk: meta.Chunks > 1,
 	}))
 	protocol.EndSend(f.Bytes)
 	p.Write(f)
@@ -186,7 +189,8 @@ func (p *Pipe) Room() int {
 func (cn *conn) unpipe(f *Frames) {
 	var woken []*Pipe
 	cn.mu.Lock()
-	if cn.piped -= len(f.Bytes); cn.piped <= pipeBuffer/2 {
+	cn.piped -= len(f.Bytes)
+	if cn.piped <= pipeBuffer/2 {
 		woken, cn.waiting, cn.woken = cn.waiting, nil, max(len(cn.waiting), cn.woken/2)
 	}
 	for _, p := range woken {
@@ -213,7 +217,8 @@ func (cn *conn) takePipeReceipt(in *bufio.Reader) bool {
 	}
 	var f protocol.Frame
 	var r protocol.SendReceipt
-	if b, err := in.Peek(size); err != nil || f.Parse(b) != nil || f.Type != pulsarpb.BaseCommand_SEND_RECEIPT || r.Decode(f.Body) != nil {
+	if b, err := in.Peek(size); err != nil || f.Parse(b) != nil || f.Type != pulsarpb.BaseCommand_SEND_RECEIPT ||
+		r.Decode(f.Body) != nil {
 		return false
 	}
 	cn.mu.Lock()

@@ -34,7 +34,8 @@ type ProducerOptions struct {
 	Lazy            bool // connect to a partition at its first message
 	NoCreate        bool // a missing topic is TopicNotFound
 
-	// ConnectionGroup separates connections. A broker throttles a producer by not reading from its connection, which delays all on it.
+	// ConnectionGroup separates connections. A broker throttles a producer by not reading from its connection, which delays all on
+	// it.
 	ConnectionGroup string
 }
 
@@ -140,12 +141,16 @@ func (p *Producer) Send(ctx context.Context, m *Outgoing) (MessageID, error) {
 // SendAsync waits while too much is pending. Unless it returns an error, done is called once, and must not block.
 func (p *Producer) SendAsync(ctx context.Context, m *Outgoing, done func(MessageID, error)) error {
 	size := m.size()
-	return p.admit(ctx, routingKey{m.key(), m.KeyBase64}, size, func(pp *partitionProducer) error { return pp.addMessage(m, waiter{done, size}) })
+	return p.admit(ctx, routingKey{m.key(), m.KeyBase64}, size, func(pp *partitionProducer) error {
+		return pp.addMessage(m, waiter{done, size})
+	})
 }
 
-// SendEntry is SendAsync for an entry as a topic stores it: a batch, a chunk or a marker, compressed or encrypted. Metadata and body
-// are sent unchanged, so the sequence ids, the producer's name and the schema's version are the caller's business.
-func (p *Producer) SendEntry(ctx context.Context, meta *pulsarpb.MessageMetadata, body []byte, done func(MessageID, error)) error {
+// SendEntry is SendAsync for an entry as a topic stores it: a batch, a chunk or a marker, compressed or encrypted. Metadata and
+// body are sent unchanged, so the sequence ids, the producer's name and the schema's version are the caller's business.
+func (p *Producer) SendEntry(
+	ctx context.Context, meta *pulsarpb.MessageMetadata, body []byte, done func(MessageID, error),
+) error {
 	key := routingKey{meta.PartitionKey, meta.GetPartitionKeyB64Encoded()}
 	return p.admit(ctx, key, len(body), func(pp *partitionProducer) error {
 		pp.flushBatch()

@@ -25,15 +25,18 @@ type batch struct {
 // batchLimit leaves room for the first message's key, which the entry repeats.
 func (pp *partitionProducer) batchLimit() int { return min(maxBatchBytes, pp.maxMessageSize/2) }
 
-// batchable is false for what only a whole entry can say, and for a chosen sequence id, by which a broker deduplicates whole entries.
+// batchable is false for what only a whole entry can say, and for a chosen sequence id, by which a broker deduplicates whole
+// entries.
 func (pp *partitionProducer) batchable(m *Outgoing, size int) bool {
-	return pp.p.opts.BatchMessages > 0 && m.DeliverAt.IsZero() && m.ReplicateTo == nil && m.SequenceID == nil && size+batchedRoom <= pp.batchLimit()
+	return pp.p.opts.BatchMessages > 0 && m.DeliverAt.IsZero() && m.ReplicateTo == nil && m.SequenceID == nil &&
+		size+batchedRoom <= pp.batchLimit()
 }
 
 func (pp *partitionProducer) addToBatch(m *Outgoing, sequence int64, w waiter) error {
 	single, err := proto.Marshal(&pulsarpb.SingleMessageMetadata{
 		PayloadSize: new(int32(len(m.Payload))), SequenceId: new(uint64(sequence)), Properties: m.pairs(), PartitionKey: m.key(),
-		PartitionKeyB64Encoded: optional(m.KeyBase64), OrderingKey: m.OrderingKey, EventTime: optional(millisOf(m.EventTime)), NullValue: optional(m.NullValue),
+		PartitionKeyB64Encoded: optional(m.KeyBase64), OrderingKey: m.OrderingKey, EventTime: optional(millisOf(m.EventTime)),
+		NullValue: optional(m.NullValue),
 	})
 	if err != nil {
 		return err
@@ -44,7 +47,8 @@ func (pp *partitionProducer) addToBatch(m *Outgoing, sequence int64, w waiter) e
 	}
 	if b.meta == nil {
 		meta := &pulsarpb.MessageMetadata{
-			SequenceId: new(uint64(sequence)), PartitionKey: m.key(), PartitionKeyB64Encoded: optional(m.KeyBase64), OrderingKey: m.OrderingKey,
+			SequenceId: new(uint64(sequence)), PartitionKey: m.key(), PartitionKeyB64Encoded: optional(m.KeyBase64),
+			OrderingKey: m.OrderingKey,
 		}
 		b.meta, b.timer = meta, time.AfterFunc(pp.p.opts.BatchDelay, func() {
 			pp.p.mu.Lock()
@@ -56,7 +60,8 @@ func (pp *partitionProducer) addToBatch(m *Outgoing, sequence int64, w waiter) e
 	}
 	b.meta.HighestSequenceId = new(uint64(sequence))
 	b.body = append(append(binary.BigEndian.AppendUint32(b.body, uint32(len(single))), single...), m.Payload...)
-	if b.waiters = append(b.waiters, w); len(b.waiters) >= pp.p.opts.BatchMessages {
+	b.waiters = append(b.waiters, w)
+	if len(b.waiters) >= pp.p.opts.BatchMessages {
 		pp.flushBatch()
 	}
 	return nil
@@ -64,7 +69,8 @@ func (pp *partitionProducer) addToBatch(m *Outgoing, sequence int64, w waiter) e
 
 func (pp *partitionProducer) takeBatch() batch {
 	b := pp.batch
-	if pp.batch = (batch{}); b.timer != nil {
+	pp.batch = batch{}
+	if b.timer != nil {
 		b.timer.Stop()
 	}
 	return b

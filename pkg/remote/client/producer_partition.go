@@ -72,11 +72,13 @@ func (pp *partitionProducer) register(ctx context.Context, s session) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if pp.refusal = err; err != nil {
+	pp.refusal = err
+	if err != nil {
 		return err
 	}
 	r := answer.ProducerSuccess
-	pp.name, pp.schemaVersion, pp.maxMessageSize = r.GetProducerName(), encodeVersion(decodeVersion(r.GetSchemaVersion())), s.maxMessageSize
+	pp.name, pp.schemaVersion, pp.maxMessageSize = r.GetProducerName(),
+		encodeVersion(decodeVersion(r.GetSchemaVersion())), s.maxMessageSize
 	if p.opts.Schema == nil { // Pulsar answers with the topic's latest version
 		pp.schemaVersion = nil
 	}
@@ -110,7 +112,9 @@ func (pp *partitionProducer) failed(err error) { pp.p.end(err) }
 
 func (*partitionProducer) closeCommand(id uint64, request *uint64) *pulsarpb.BaseCommand {
 	return &pulsarpb.BaseCommand{
-		Type: pulsarpb.BaseCommand_CLOSE_PRODUCER.Enum(), CloseProducer: &pulsarpb.CommandCloseProducer{ProducerId: &id, RequestId: request},
+		Type: pulsarpb.BaseCommand_CLOSE_PRODUCER.Enum(), CloseProducer: &pulsarpb.CommandCloseProducer{
+			ProducerId: &id, RequestId: request,
+		},
 	}
 }
 
@@ -160,8 +164,9 @@ func (pp *partitionProducer) addEntry(meta *pulsarpb.MessageMetadata, body []byt
 		return fmt.Errorf("%w: %d bytes, and the broker's maxMessageSize is %d", ErrTooLarge, len(section), pp.maxMessageSize)
 	}
 	e := &pendingEntry{section: section, waiters: waiters, batch: batch, since: time.Now(), send: &pulsarpb.CommandSend{
-		SequenceId: new(meta.GetSequenceId()), HighestSequenceId: optional(meta.GetHighestSequenceId()), NumMessages: new(meta.GetNumMessagesInBatch()),
-		IsChunk: optional(meta.GetNumChunksFromMsg() > 1), Marker: optional(meta.MarkerType != nil),
+		SequenceId: new(meta.GetSequenceId()), HighestSequenceId: optional(meta.GetHighestSequenceId()),
+		NumMessages: new(meta.GetNumMessagesInBatch()),
+		IsChunk:     optional(meta.GetNumChunksFromMsg() > 1), Marker: optional(meta.MarkerType != nil),
 		TxnidLeastBits: meta.TxnidLeastBits, TxnidMostBits: meta.TxnidMostBits,
 	}}
 	pp.pending = append(pp.pending, e)
@@ -178,7 +183,9 @@ func (pp *partitionProducer) write(e *pendingEntry) {
 		return
 	}
 	e.send.ProducerId = &s.id
-	head, err := protocol.AppendPayloadHeader(nil, &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_SEND.Enum(), Send: e.send}, len(e.section))
+	head, err := protocol.AppendPayloadHeader(nil, &pulsarpb.BaseCommand{
+		Type: pulsarpb.BaseCommand_SEND.Enum(), Send: e.send,
+	}, len(e.section))
 	if err != nil {
 		s.fail(err)
 		return
@@ -233,7 +240,9 @@ func (pp *partitionProducer) handle(s session, cmd *pulsarpb.BaseCommand, _ []by
 		return
 	}
 	r := cmd.SendReceipt
-	id := MessageID{Position: positionOf(r.GetMessageId()), Topic: pp.topic, Partition: int32(pp.link.topic.Partition), BatchIndex: -1}
+	id := MessageID{
+		Position: positionOf(r.GetMessageId()), Topic: pp.topic, Partition: int32(pp.link.topic.Partition), BatchIndex: -1,
+	}
 	// Only the receipt of a duplicate may overtake, and those of a topic that stores nothing.
 	e, err := pp.take(r.GetSequenceId(), id.Entry < 0 || !pp.link.topic.IsPersistent())
 	switch {

@@ -37,7 +37,9 @@ func (g *stage) runRandom(seed uint64) {
 	if reader {
 		k = must(g.NewReader(g.ctx, ReaderOptions{Topics: []string{"t"}, QueueSize: queue, QueueBytes: 16 << 10}))
 	} else {
-		k = must(g.Subscribe(g.ctx, ConsumerOptions{Topics: []string{"t"}, Subscription: "s", Type: kind, QueueSize: queue, QueueBytes: 16 << 10}))
+		k = must(g.Subscribe(g.ctx, ConsumerOptions{
+			Topics: []string{"t"}, Subscription: "s", Type: kind, QueueSize: queue, QueueBytes: 16 << 10,
+		}))
 	}
 	p := must(g.NewProducer(g.ctx, ProducerOptions{Topic: "t", BatchMessages: 3 * rnd.IntN(3), SendTimeout: -1}))
 	var sender sync.WaitGroup
@@ -56,7 +58,8 @@ func (g *stage) runRandom(seed uint64) {
 	for len(done) < n {
 		ctx, cancel := context.WithTimeout(g.ctx, time.Minute)
 		m, err := k.Receive(ctx)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			g.Fatalf("%v after %d messages: %v", kind, len(done), err)
 		}
 		if reader && m.SequenceID != next[m.ID.Topic] {

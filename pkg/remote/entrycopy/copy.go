@@ -115,8 +115,8 @@ type Changes struct {
 	Kafka         bool   // the body is one of Kafka's batches
 }
 
-// Append appends the payload section that a replicator sends for an entry. The body stays as it is, except that one of Kafka's batches
-// loses its offset and its producer, which mean nothing in another cluster.
+// Append appends the payload section that a replicator sends for an entry. The body stays as it is, except that one of Kafka's
+// batches loses its offset and its producer, which mean nothing in another cluster.
 func (c *Changes) Append(dst []byte, section *entryformat.Section) []byte {
 	start := len(dst)
 	dst = entryformat.BeginSection(dst)
@@ -133,7 +133,8 @@ func (c *Changes) Append(dst []byte, section *entryformat.Section) []byte {
 	}
 	dst = c.appendSource(dst)
 	body := len(dst)
-	if dst = append(dst, section.Body...); c.Kafka {
+	dst = append(dst, section.Body...)
+	if c.Kafka {
 		kafkabatch.Detach(dst[body:])
 	}
 	entryformat.EndSection(dst[start:], body-start)

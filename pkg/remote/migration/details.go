@@ -28,11 +28,13 @@ func (j *Job) readDetails(ctx context.Context, topics []*topic) error {
 }
 
 func (j *Job) readTopicDetails(ctx context.Context, t *topic) (err error) {
-	if t.schemas, err = j.pulsar.Schemas(ctx, t.Name); unless(http.StatusNotFound, err) != nil {
+	t.schemas, err = j.pulsar.Schemas(ctx, t.Name)
+	if unless(http.StatusNotFound, err) != nil {
 		return j.pulsar.failed(t.Name, err)
 	}
 	if t.Name.IsPersistent() {
-		if t.properties, err = j.pulsar.properties(ctx, t.scope()); err != nil {
+		t.properties, err = j.pulsar.properties(ctx, t.scope())
+		if err != nil {
 			return err
 		}
 	}
@@ -88,7 +90,8 @@ func (t *topic) possibleValues() (values []value) {
 func (j *Job) readTopicPolicies(ctx context.Context, t *topic) (err error) {
 	before := j.originalOn(j.pulsar, t.namespace)
 	for _, v := range t.possibleValues() {
-		if v.own, err = j.pulsar.readPolicy(ctx, v.policy, v.place()); err != nil {
+		v.own, err = j.pulsar.readPolicy(ctx, v.policy, v.place())
+		if err != nil {
 			return err
 		}
 		if own, changed := before(v.place()); changed {
@@ -100,7 +103,8 @@ func (j *Job) readTopicPolicies(ctx context.Context, t *topic) (err error) {
 		}
 	}
 	list := replicationClustersOf(t.scope())
-	if t.clusters, err = j.pulsar.clusterList(ctx, list); err == nil && len(t.clusters) == 0 {
+	t.clusters, err = j.pulsar.clusterList(ctx, list)
+	if err == nil && len(t.clusters) == 0 {
 		t.clusters, err = j.pulsar.clusterList(ctx, list.global())
 	}
 	return unless(http.StatusNotFound, err)

@@ -175,7 +175,8 @@ func (j *Job) unlink(ctx context.Context, c *cluster, namespaces []string) error
 	return j.undo(ctx, kindList, func(r record) bool { return r.On == c.side && slices.Contains(namespaces, r.Owner) })
 }
 
-// unlinkPulsar opens every topic, because only then does Pulsar remove the replicator's cursor, which would keep all later messages.
+// unlinkPulsar opens every topic, because only then does Pulsar remove the replicator's cursor, which would keep all later
+// messages.
 func (j *Job) unlinkPulsar(ctx context.Context, namespaces []*namespace) error {
 	if err := j.unlink(ctx, j.pulsar, namesOf(namespaces)); err != nil {
 		return err

@@ -32,7 +32,8 @@ type Options struct {
 	PulsarBrokers, GemingaBrokers Connect
 	// Only names tenants and namespaces; empty: all.
 	Only []string
-	// ToGeminga is how Pulsar's brokers reach Geminga, and ToPulsar the reverse. They are not needed where the cluster is registered.
+	// ToGeminga is how Pulsar's brokers reach Geminga, and ToPulsar the reverse. They are not needed where the cluster is
+	// registered.
 	ToGeminga, ToPulsar Link
 	// AcceptGaps lets a move count as safe although Pulsar may hold messages that consumers on Geminga do not get.
 	AcceptGaps bool
@@ -57,10 +58,12 @@ type Job struct {
 func Open(ctx context.Context, o Options) (j *Job, err error) {
 	o.Pause, o.Patience = cmp.Or(o.Pause, 2*time.Second), cmp.Or(o.Patience, 2*time.Minute)
 	j = &Job{opts: o, copied: map[string]int{}, checkpoints: newCheckpoints()}
-	if j.pulsar, err = openCluster(ctx, onPulsar, o.Pulsar, o.PulsarBrokers); err != nil {
+	j.pulsar, err = openCluster(ctx, onPulsar, o.Pulsar, o.PulsarBrokers)
+	if err != nil {
 		return nil, err
 	}
-	if j.geminga, err = openCluster(ctx, onGeminga, o.Geminga, o.GemingaBrokers); err != nil {
+	j.geminga, err = openCluster(ctx, onGeminga, o.Geminga, o.GemingaBrokers)
+	if err != nil {
 		return nil, err
 	}
 	// With the two mixed up, Pulsar's policies would be overwritten.

@@ -89,7 +89,8 @@ func (l *journal) load(ctx context.Context) error {
 	for key, text := range properties {
 		var r record
 		if err := json.Unmarshal([]byte(text), &r); err != nil || r.Version != journalVersion {
-			return fmt.Errorf("the property %.100q of the namespace %s is no record that this version of geminga knows", key, JournalNamespace)
+			return fmt.Errorf("the property %.100q of the namespace %s is no record that this version of geminga knows",
+				key, JournalNamespace)
 		}
 		if r.Source == l.source {
 			records[key] = r

@@ -17,8 +17,8 @@ import (
 // Pulsar's replicators send a topic's log, and not the older entries that only its compacted ledger has kept: here "the keys".
 // The job sends those itself, before the link exists, so no key's newer value can arrive before an older one.
 //
-// Meanwhile the subscription holdName keeps the start of Pulsar's log where it is, so that the replicator begins where the keys end.
-// It gets the property keysSent once Geminga has them all, and is deleted when the replicator holds the log.
+// Meanwhile the subscription holdName keeps the start of Pulsar's log where it is, so that the replicator begins where the keys
+// end. It gets the property keysSent once Geminga has them all, and is deleted when the replicator holds the log.
 const (
 	holdName = "geminga-migration"
 	keysSent = "keysSent"
@@ -33,7 +33,9 @@ func (v *view) hasCompaction() bool {
 // compactOnGeminga must come before the end of unlimited retention. Until then the keys are ordinary messages there, which go as
 // soon as the subscriptions have passed them.
 func (j *Job) compactOnGeminga(ctx context.Context, namespaces []*namespace) error {
-	parts := those(partitionsOf(namespaces...), func(p *partition) bool { return p.from.hasCompaction() && p.to.internal.Entries > 0 })
+	parts := those(partitionsOf(namespaces...), func(p *partition) bool {
+		return p.from.hasCompaction() && p.to.internal.Entries > 0
+	})
 	return each(ctx, j, "Compacting topics", parts, func(ctx context.Context, p *partition) error {
 		return j.geminga.failed("the compaction of "+p.name.String(), j.compact(ctx, p.name))
 	})
@@ -112,8 +114,8 @@ func (j *Job) copyKeys(ctx context.Context, p *partition) error {
 	}
 }
 
-// checkKeys finds the compacted partitions of which Geminga lacks keys. It goes by the messages, so it also judges a topic that was
-// compacted or linked at a moment when no run was looking.
+// checkKeys finds the compacted partitions of which Geminga lacks keys. It goes by the messages, so it also judges a topic that
+// was compacted or linked at a moment when no run was looking.
 func (j *Job) checkKeys(ctx context.Context, s *survey) error {
 	parts := slices.DeleteFunc(partitionsOf(s.namespaces...), func(p *partition) bool {
 		_, known := j.hasKeys.Load(p.name)
@@ -137,7 +139,8 @@ func (j *Job) checkKeys(ctx context.Context, s *survey) error {
 
 var errLacksKeys = errors.New("keys are missing")
 
-// compareKeys relies on the order in which entries arrive: if Geminga has the oldest of the compacted view, it gets all later ones.
+// compareKeys relies on the order in which entries arrive: if Geminga has the oldest of the compacted view, it gets all later
+// ones.
 func (j *Job) compareKeys(ctx context.Context, p *partition) error {
 	if p.from.keysPending() {
 		return errLacksKeys

@@ -65,7 +65,8 @@ func (j *Job) registrationOn(ctx context.Context, c *cluster) (r registration, e
 	if c == j.pulsar {
 		link = j.opts.ToGeminga
 	}
-	if r.fields, err = c.recordOf(ctx, to.name); err != nil {
+	r.fields, err = c.recordOf(ctx, to.name)
+	if err != nil {
 		return r, err
 	}
 	r.exists = r.fields != nil
@@ -93,8 +94,8 @@ func (j *Job) register(ctx context.Context, c *cluster) error {
 	return c.failed("cluster "+name, unless(http.StatusConflict, c.CreateCluster(ctx, name, r.fields)))
 }
 
-// startAtEarliest makes Pulsar's new replicators send what is stored already. It must stay so until the end: a topic that is opened
-// or created later gets its replicator then.
+// startAtEarliest makes Pulsar's new replicators send what is stored already. It must stay so until the end: a topic that is
+// opened or created later gets its replicator then.
 func (j *Job) startAtEarliest(ctx context.Context) error {
 	earliest := func() bool { return strings.EqualFold(j.pulsar.settings.text(startAt), "earliest") }
 	if err := j.pulsar.readSettings(ctx); err != nil || earliest() {
@@ -180,7 +181,8 @@ func (j *Job) allow(ctx context.Context, c *cluster, name string, allowed bool) 
 	if err != nil || slices.Contains(tenant.AllowedClusters, j.other(c).name) == allowed {
 		return c.failed("tenant "+name, err)
 	}
-	if tenant.AllowedClusters, err = editedList(tenant.AllowedClusters, c.name, j.other(c).name, allowed); err != nil {
+	tenant.AllowedClusters, err = editedList(tenant.AllowedClusters, c.name, j.other(c).name, allowed)
+	if err != nil {
 		return c.failed("tenant "+name, err)
 	}
 	if allowed {

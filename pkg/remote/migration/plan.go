@@ -50,7 +50,9 @@ func (j *Job) plan(ctx context.Context) (s *survey, plan Plan, err error) {
 	if err := j.findTransactions(ctx, partitionsOf(s.namespaces...)); err != nil {
 		return nil, plan, err
 	}
-	plan = Plan{Pulsar: j.pulsar.name, Geminga: j.geminga.name, Namespaces: []NamespacePlan{}, Findings: append(Findings{}, s.findings...)}
+	plan = Plan{
+		Pulsar: j.pulsar.name, Geminga: j.geminga.name, Namespaces: []NamespacePlan{}, Findings: append(Findings{}, s.findings...),
+	}
 	if err := j.planLink(ctx, &plan); err != nil {
 		return nil, plan, err
 	}
@@ -92,7 +94,8 @@ func countNamespace(ns *namespace, values []value) NamespacePlan {
 
 // planLink finds whether the two clusters can replicate to each other, and at which addresses.
 func (j *Job) planLink(ctx context.Context, plan *Plan) (err error) {
-	if plan.Version, err = j.pulsar.version(ctx); err != nil {
+	plan.Version, err = j.pulsar.version(ctx)
+	if err != nil {
 		return err
 	}
 	dynamic, err := j.pulsar.dynamicSettingNames(ctx)
@@ -103,7 +106,8 @@ func (j *Job) planLink(ctx context.Context, plan *Plan) (err error) {
 	if j.pulsar.name == j.geminga.name {
 		return nil
 	}
-	if plan.ToGeminga, err = j.planRegistration(ctx, j.pulsar, "--link-to-geminga", &plan.Findings); err != nil {
+	plan.ToGeminga, err = j.planRegistration(ctx, j.pulsar, "--link-to-geminga", &plan.Findings)
+	if err != nil {
 		return err
 	}
 	plan.ToPulsar, err = j.planRegistration(ctx, j.geminga, "--link-to-pulsar", &plan.Findings)

@@ -68,7 +68,8 @@ func TestWhatIsLiftedOnPulsar(t *testing.T) {
 	} {
 		got := ""
 		for _, o := range liftsOf(values) {
-			if got += fmt.Sprintf("%s→%s", o.before, o.now); o.at != place {
+			got += fmt.Sprintf("%s→%s", o.before, o.now)
+			if o.at != place {
 				t.Errorf("a global value is changed: %v", o.at)
 			}
 		}

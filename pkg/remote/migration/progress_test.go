@@ -161,7 +161,8 @@ func TestAReplicatorThatKeepsUpHasCaughtUp(t *testing.T) {
 	}{{20, 8, false}, {30, 19, false}, {40, 30, true}} {
 		now := p.from
 		now.internal.Last, now.sent, now.replicator.Backlog = at(7, c.last), new(at(7, c.sent)), c.last-c.sent
-		if p.setSource(now); p.caughtUp != c.want {
+		p.setSource(now)
+		if p.caughtUp != c.want {
 			t.Errorf("%+v", c)
 		}
 	}
@@ -181,7 +182,8 @@ func TestWhenOnlyTheLogsCanTell(t *testing.T) {
 		"ahead, with no record": {func(p *partition) { p.to.replicator.Move, p.to.Subscriptions = nil, nil }, true},
 	} {
 		p := arrivedPartition()
-		if c.change(p); p.inDoubt() != c.want {
+		c.change(p)
+		if p.inDoubt() != c.want {
 			t.Errorf("%s: want %t", name, c.want)
 		}
 	}

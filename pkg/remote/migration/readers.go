@@ -134,7 +134,8 @@ func (j *Job) admitReader(ctx context.Context, c *cluster, t *topic, p *policy, 
 	if err != nil || o.now == unset {
 		return err
 	}
-	if o.before, err = c.readPolicy(ctx, p, o.at); err != nil {
+	o.before, err = c.readPolicy(ctx, p, o.at)
+	if err != nil {
 		return err
 	}
 	return j.override(ctx, c, kindReader, t.namespace.String(), o)

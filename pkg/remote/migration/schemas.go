@@ -35,7 +35,8 @@ func (j *Job) copySchemas(ctx context.Context, t *topic) error {
 	suspended := override{at: strategy.at(t.scope()), now: valueOf("ALWAYS_COMPATIBLE")}
 	err := addAll()
 	if adminclient.StatusOf(err) == http.StatusConflict {
-		if suspended.before, err = j.geminga.readPolicy(ctx, strategy, suspended.at); err != nil {
+		suspended.before, err = j.geminga.readPolicy(ctx, strategy, suspended.at)
+		if err != nil {
 			return err
 		}
 		if err := j.override(ctx, j.geminga, kindPolicy, namespace, suspended); err != nil {

@@ -78,7 +78,8 @@ func (s *sender) send(ctx context.Context, e *client.Entry) (err error) {
 	}
 	c := entrycopy.Changes{From: s.job.pulsar.name, Ledger: e.Position.Ledger, Entry: e.Position.Entry}
 	if version := e.Metadata.SchemaVersion; len(version) == 8 {
-		if c.SchemaVersion, err = s.translate(ctx, int64(binary.BigEndian.Uint64(version))); err != nil {
+		c.SchemaVersion, err = s.translate(ctx, int64(binary.BigEndian.Uint64(version)))
+		if err != nil {
 			return err
 		}
 	}

@@ -53,8 +53,8 @@ func (j *Job) lookAgain(ctx context.Context, s *survey) error {
 	return j.checkKeys(ctx, s)
 }
 
-// Await looks again and again, until done is true of what look returns. It outlasts failures of a cluster, and ends with ErrStalled
-// if something has not arrived, and the backlog has not shrunk for Options.Patience.
+// Await looks again and again, until done is true of what look returns. It outlasts failures of a cluster, and ends with
+// ErrStalled if something has not arrived, and the backlog has not shrunk for Options.Patience.
 func (j *Job) Await(ctx context.Context, look func(context.Context) (Status, error), done func(Status) bool) (Status, error) {
 	least, since := int64(-1), time.Now()
 	for {

@@ -140,11 +140,13 @@ func (j *Job) readNamespace(ctx context.Context, ns *namespace) (err error) {
 func (j *Job) readPartitions(ctx context.Context, t *topic) (err error) {
 	// Geminga first: partitions that are added meanwhile come to it from Pulsar, and would seem to be too many.
 	if t.inGeminga != absent {
-		if t.inGeminga, err = j.geminga.partitions(ctx, t.Name); err != nil {
+		t.inGeminga, err = j.geminga.partitions(ctx, t.Name)
+		if err != nil {
 			return err
 		}
 	}
-	if t.Partitions, err = j.pulsar.partitions(ctx, t.Name); err != nil || t.Partitions == absent {
+	t.Partitions, err = j.pulsar.partitions(ctx, t.Name)
+	if err != nil || t.Partitions == absent {
 		return err
 	}
 	for _, name := range t.Parts() {

@@ -157,7 +157,8 @@ func (j *Job) compare(ctx context.Context, p *partition, c *compared, done *atom
 		done.Add(entries)
 		j.checkpoints.note(p.name, reached)
 	}
-	if c.Result, err = j.run(ctx, p.name, &run, from.compacted()); err != nil {
+	c.Result, err = j.run(ctx, p.name, &run, from.compacted())
+	if err != nil {
 		return err
 	}
 	if !run.Through.Before(from.internal.Last) {

@@ -218,7 +218,8 @@ func (m *merge) readTargetUpTo(ctx context.Context, id identity) error {
 func (m *merge) readTarget(ctx context.Context, more func() bool) (err error) {
 	for !m.ended {
 		if m.head == nil {
-			if m.head, err = m.TargetLog.Next(ctx); m.head == nil {
+			m.head, err = m.TargetLog.Next(ctx)
+			if m.head == nil {
 				m.ended = true
 				return err
 			}

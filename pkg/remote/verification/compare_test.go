@@ -159,14 +159,25 @@ func TestWhatIsAProblem(t *testing.T) {
 		want  string
 	}{
 		"nothing at all": {func(*scene) {}, ""},
-		"one removed":    {func(s *scene) { s.replicate("a"); s.source.publish("b"); s.replicate("c") }, "missing 7:1"},
-		"the last ones":  {func(s *scene) { s.replicate("a"); s.source.publish("b"); s.source.publish("c") }, "missing 7:1 7:2"},
+		"one removed": {func(s *scene) {
+			s.replicate("a")
+			s.source.publish("b")
+			s.replicate("c")
+		}, "missing 7:1"},
+		"the last ones": {func(s *scene) {
+			s.replicate("a")
+			s.source.publish("b")
+			s.source.publish("c")
+		}, "missing 7:1 7:2"},
 		"still on its way": {func(s *scene) {
 			s.replicate("a")
 			s.source.publish("b")
 			s.Through = at(7, 0)
 		}, ""},
-		"another body": {func(s *scene) { s.replicate("a"); s.replace("A") }, "changed 7:0"},
+		"another body": {func(s *scene) {
+			s.replicate("a")
+			s.replace("A")
+		}, "changed 7:0"},
 		"another key": {func(s *scene) {
 			s.replicate("a")
 			s.replace("a", func(m *pulsarpb.MessageMetadata) { m.PartitionKey = new("k") })

@@ -107,7 +107,8 @@ func (j *joined) Next(ctx context.Context) (_ *Entry, err error) {
 	}
 	if !j.begun {
 		j.begun = true
-		if j.first, err = j.log.Next(ctx); err != nil {
+		j.first, err = j.log.Next(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}

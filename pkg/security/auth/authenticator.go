@@ -57,7 +57,8 @@ func (o Original) hasCredentials() bool {
 	return o.Credentials.Data != "" || o.Credentials.Method != "" && o.Credentials.Method != MethodNone
 }
 
-// isWebSocketProxy is false for a client of another proxy whose role happens to have that name: it must not get the proxy's rights.
+// isWebSocketProxy is false for a client of another proxy whose role happens to have that name: it must not get the proxy's
+// rights.
 func (o Original) isWebSocketProxy() bool {
 	return o.Role == webSocketPrincipal && !o.Relayed && !o.hasCredentials()
 }
@@ -106,7 +107,9 @@ func (a *Authenticator) Refresh(ctx context.Context, id Identity, data string) (
 
 // identify treats a client as anonymous if no provider has its method and there is an anonymous role.
 func (a *Authenticator) identify(ctx context.Context, c Credentials) (Identity, error) {
-	if a.opts.AnonymousRole != "" && !slices.ContainsFunc(a.opts.Providers, func(p Provider) bool { return p.Method() == c.Method }) {
+	if a.opts.AnonymousRole != "" && !slices.ContainsFunc(a.opts.Providers, func(p Provider) bool {
+		return p.Method() == c.Method
+	}) {
 		return a.anonymous(), nil
 	}
 	return a.verify(ctx, c)

@@ -11,7 +11,9 @@ import (
 )
 
 func withProviders(o Options) *Authenticator {
-	o.Providers = []Provider{NewTLS(), must(NewToken(TokenOptions{SecretKey: secretKey})), must(NewBasic("data:,alice:q7dhTWd8A40Yw"))}
+	o.Providers = []Provider{
+		NewTLS(), must(NewToken(TokenOptions{SecretKey: secretKey})), must(NewBasic("data:,alice:q7dhTWd8A40Yw")),
+	}
 	o.ProxyRoles = []string{"proxy", "proxy2"}
 	return must(New(o))
 }
@@ -32,26 +34,38 @@ func TestConnect(t *testing.T) {
 		original Original
 		want     any // role/original, or an error
 	}{
-		"nothing":                       {want: ErrNoCredentials},
-		"anonymous":                     {o: guests, want: "guest/"},
-		"bad token is not anonymous":    {o: guests, peer: Credentials{Method: MethodToken, Data: "x"}, want: errMalformed},
-		"blank role":                    {peer: tokenOf(" "), want: errNoRole},
-		"certificate":                   {peer: Credentials{Method: MethodTLS, Certificate: certificateOf("alice", time.Hour)}, want: "alice/"},
-		"old certificate":               {peer: Credentials{Method: MethodTLS, Certificate: certificateOf("alice", -time.Hour)}, want: ErrExpired},
-		"no certificate":                {peer: Credentials{Method: MethodTLS, Data: "alice"}, want: errNoCertificate},
-		"proxy":                         {Options{}, tokenOf("proxy"), Original{Role: "alice"}, "proxy/alice"},
-		"proxy alone":                   {Options{}, tokenOf("proxy"), Original{}, ErrInvalidRoles},
-		"proxy for a proxy":             {Options{}, tokenOf("proxy"), Original{Role: "proxy2"}, ErrInvalidRoles},
-		"no proxy":                      {Options{}, tokenOf("bob"), Original{Role: "alice"}, ErrInvalidRoles},
-		"anonymous proxy":               {guests, Credentials{}, Original{Role: "alice"}, ErrInvalidRoles},
-		"without authorization":         {Options{NoAuthorization: true}, tokenOf("bob"), Original{Role: "alice"}, "bob/alice"},
-		"forwarded credentials decide":  {forward, tokenOf("proxy"), Original{Role: "root", Credentials: tokenOf("alice")}, "proxy/alice"},
+		"nothing":                    {want: ErrNoCredentials},
+		"anonymous":                  {o: guests, want: "guest/"},
+		"bad token is not anonymous": {o: guests, peer: Credentials{Method: MethodToken, Data: "x"}, want: errMalformed},
+		"blank role":                 {peer: tokenOf(" "), want: errNoRole},
+		"certificate": {
+			peer: Credentials{Method: MethodTLS, Certificate: certificateOf("alice", time.Hour)}, want: "alice/",
+		},
+		"old certificate": {
+			peer: Credentials{Method: MethodTLS, Certificate: certificateOf("alice", -time.Hour)}, want: ErrExpired,
+		},
+		"no certificate":        {peer: Credentials{Method: MethodTLS, Data: "alice"}, want: errNoCertificate},
+		"proxy":                 {Options{}, tokenOf("proxy"), Original{Role: "alice"}, "proxy/alice"},
+		"proxy alone":           {Options{}, tokenOf("proxy"), Original{}, ErrInvalidRoles},
+		"proxy for a proxy":     {Options{}, tokenOf("proxy"), Original{Role: "proxy2"}, ErrInvalidRoles},
+		"no proxy":              {Options{}, tokenOf("bob"), Original{Role: "alice"}, ErrInvalidRoles},
+		"anonymous proxy":       {guests, Credentials{}, Original{Role: "alice"}, ErrInvalidRoles},
+		"without authorization": {Options{NoAuthorization: true}, tokenOf("bob"), Original{Role: "alice"}, "bob/alice"},
+		"forwarded credentials decide": {
+			forward, tokenOf("proxy"), Original{Role: "root", Credentials: tokenOf("alice")}, "proxy/alice",
+		},
 		"not forwarded":                 {forward, tokenOf("proxy"), Original{Role: "root"}, ErrNotForwarded},
 		"WebSocket proxy":               {forward, tokenOf("proxy"), Original{Role: webSocketPrincipal}, "proxy/"},
 		"WebSocket proxy, another role": {Options{}, tokenOf("bob"), Original{Role: webSocketPrincipal}, "bob/"},
 		"WebSocket proxy, no token":     {forward, Credentials{}, Original{Role: webSocketPrincipal}, ErrNoCredentials},
-		"client named like it":          {Options{}, tokenOf("proxy"), Original{Role: webSocketPrincipal, Relayed: true}, "proxy/" + webSocketPrincipal},
-		"client with a token like it":   {forward, tokenOf("proxy"), Original{Role: webSocketPrincipal, Credentials: tokenOf(webSocketPrincipal)}, "proxy/" + webSocketPrincipal},
+		"client named like it": {
+			Options{}, tokenOf("proxy"), Original{Role: webSocketPrincipal, Relayed: true}, "proxy/" + webSocketPrincipal,
+		},
+		"client with a token like it": {
+			forward, tokenOf("proxy"), Original{
+				Role: webSocketPrincipal, Credentials: tokenOf(webSocketPrincipal),
+			}, "proxy/" + webSocketPrincipal,
+		},
 	} {
 		id, err := withProviders(c.o).Connect(t.Context(), c.peer, c.original)
 		checkIdentity(t, name, id, err, c.want)
@@ -89,7 +103,9 @@ func TestRequest(t *testing.T) {
 		"no proxy":                      {header: alice, original: "root", want: ErrInvalidRoles},
 	} {
 		r := httptest.NewRequest("GET", "/", nil)
-		r.TLS, r.Header = c.tls, map[string][]string{"Authorization": {c.header}, headerMethod: {c.method}, headerOriginal: {c.original}}
+		r.TLS, r.Header = c.tls, map[string][]string{
+			"Authorization": {c.header}, headerMethod: {c.method}, headerOriginal: {c.original},
+		}
 		id, err := withProviders(Options{AnonymousRole: c.anonymous}).Request(r)
 		checkIdentity(t, name, id, err, c.want)
 	}

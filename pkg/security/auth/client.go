@@ -33,7 +33,8 @@ func NewClient(plugin, parameters string) (c Client, err error) {
 	case "AuthenticationOAuth2", "oauth2.AuthenticationOAuth2":
 		c, err = oauth2Client(parameters)
 	default:
-		return c, fmt.Errorf("brokerClientAuthenticationPlugin: %q is none of AuthenticationToken, AuthenticationTls, AuthenticationBasic, AuthenticationOAuth2", plugin)
+		return c, fmt.Errorf("brokerClientAuthenticationPlugin: %q is none of AuthenticationToken, AuthenticationTls, "+
+			"AuthenticationBasic, AuthenticationOAuth2", plugin)
 	}
 	if err != nil {
 		return Client{}, fmt.Errorf("brokerClientAuthenticationParameters: %w", err)

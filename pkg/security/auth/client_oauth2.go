@@ -57,7 +57,9 @@ func (g *oauth2Grant) form() (url.Values, error) {
 	if err != nil {
 		return nil, fmt.Errorf("privateKey: %w", err)
 	}
-	form := url.Values{"grant_type": {"client_credentials"}, "client_id": {key["client_id"]}, "client_secret": {key["client_secret"]}}
+	form := url.Values{
+		"grant_type": {"client_credentials"}, "client_id": {key["client_id"]}, "client_secret": {key["client_secret"]},
+	}
 	for _, name := range []string{"audience", "scope"} {
 		if value := g.parameters[name]; value != "" {
 			form.Set(name, value)

@@ -54,8 +54,10 @@ func TestClientPlugins(t *testing.T) {
 
 func TestClientCredentialsGrant(t *testing.T) {
 	s := newIssuer(t)
-	a, key := must(New(Options{Providers: []Provider{must(NewOpenID(s.options()))}})), file(t, []byte(`{"client_id":"alice","client_secret":"s3&cret"}`))
-	c := must(NewClient("AuthenticationOAuth2", fmt.Sprintf(`{"issuerUrl":%q,"privateKey":%q,"audience":"us","trustCertsFilePath":%q}`, s.URL, key, s.trust)))
+	a, key := must(New(Options{Providers: []Provider{must(NewOpenID(s.options()))}})), file(t,
+		[]byte(`{"client_id":"alice","client_secret":"s3&cret"}`))
+	c := must(NewClient("AuthenticationOAuth2",
+		fmt.Sprintf(`{"issuerUrl":%q,"privateKey":%q,"audience":"us","trustCertsFilePath":%q}`, s.URL, key, s.trust)))
 	for range 2 {
 		if got := roleAt(a, c); got != "alice" || s.calls.Load() != 4 {
 			t.Errorf("%s after %d calls, want two of each side", got, s.calls.Load())

@@ -33,12 +33,14 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	resp.Body.Close()
 	if t.method == "" {
-		return nil, errors.New("that broker wants credentials of this one: set brokerClientAuthenticationPlugin and brokerClientAuthenticationParameters")
+		return nil, errors.New(
+			"that broker wants credentials of this one: set brokerClientAuthenticationPlugin and brokerClientAuthenticationParameters")
 	}
 	if t.forget != nil {
 		t.forget()
 	}
-	return nil, fmt.Errorf("that broker answers this one with %d: brokerClientAuthenticationParameters must be valid credentials of a role in superUserRoles", resp.StatusCode)
+	return nil, fmt.Errorf("that broker answers this one with %d: brokerClientAuthenticationParameters must be valid credentials "+
+		"of a role in superUserRoles", resp.StatusCode)
 }
 
 func (t *transport) addCredentials(r *http.Request) error {

@@ -9,7 +9,8 @@ import (
 // of the password. The salt changes the cipher's expansion, so crypto/des cannot do it.
 func desCrypt(password, salt string) string {
 	keys := desRoundKeys(password)
-	swapped := uint64(bits.Reverse32(uint32(strings.IndexByte(cryptAlphabet, salt[0])|strings.IndexByte(cryptAlphabet, salt[1])<<6)) >> 8)
+	swapped := uint64(
+		bits.Reverse32(uint32(strings.IndexByte(cryptAlphabet, salt[0])|strings.IndexByte(cryptAlphabet, salt[1])<<6)) >> 8)
 	var left, right uint32
 	for range 25 {
 		for _, key := range keys {
@@ -73,7 +74,9 @@ var (
 		14, 17, 11, 24, 1, 5, 3, 28, 15, 6, 21, 10, 23, 19, 12, 4, 26, 8, 16, 7, 27, 20, 13, 2,
 		41, 52, 31, 37, 47, 55, 30, 40, 51, 45, 33, 48, 44, 49, 39, 56, 34, 53, 46, 42, 50, 36, 29, 32,
 	}
-	desMixTable   = []byte{16, 7, 20, 21, 29, 12, 28, 17, 1, 15, 23, 26, 5, 18, 31, 10, 2, 8, 24, 14, 32, 27, 3, 9, 19, 13, 30, 6, 22, 11, 4, 25}
+	desMixTable = []byte{
+		16, 7, 20, 21, 29, 12, 28, 17, 1, 15, 23, 26, 5, 18, 31, 10, 2, 8, 24, 14, 32, 27, 3, 9, 19, 13, 30, 6, 22, 11, 4, 25,
+	}
 	desFinalTable = []byte{
 		40, 8, 48, 16, 56, 24, 64, 32, 39, 7, 47, 15, 55, 23, 63, 31, 38, 6, 46, 14, 54, 22, 62, 30, 37, 5, 45, 13, 53, 21, 61, 29,
 		36, 4, 44, 12, 52, 20, 60, 28, 35, 3, 43, 11, 51, 19, 59, 27, 34, 2, 42, 10, 50, 18, 58, 26, 33, 1, 41, 9, 49, 17, 57, 25,

@@ -54,7 +54,8 @@ func (c issuerClient) httpClient() (*http.Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(textfile.Clean(cas)) {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(textfile.Clean(cas)) {
 			return nil, fmt.Errorf("%s holds no PEM certificate", c.trustFile)
 		}
 	}

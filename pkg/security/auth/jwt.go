@@ -50,7 +50,9 @@ func (k Key) Sign(algorithm string, claims Claims, headers map[string]string) (s
 		}
 		options.WithHeader(jose.HeaderKey(name), value)
 	}
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: cmp.Or(jose.SignatureAlgorithm(algorithm), k.algorithms[0]), Key: k.material}, &options)
+	signer, err := jose.NewSigner(jose.SigningKey{
+		Algorithm: cmp.Or(jose.SignatureAlgorithm(algorithm), k.algorithms[0]), Key: k.material,
+	}, &options)
 	if err != nil {
 		return "", err
 	}

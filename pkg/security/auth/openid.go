@@ -39,7 +39,9 @@ type openIDProvider struct {
 func NewOpenID(o OpenIDOptions) (_ Provider, err error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	p := &openIDProvider{opts: &o, issuers: map[string]*keyCache{}}
-	client := issuerClient{trustFile: o.TrustFile, allowHTTP: o.AllowHTTP, connectTimeout: o.ConnectTimeout, readTimeout: o.ReadTimeout}
+	client := issuerClient{
+		trustFile: o.TrustFile, allowHTTP: o.AllowHTTP, connectTimeout: o.ConnectTimeout, readTimeout: o.ReadTimeout,
+	}
 	if _, err := client.httpClient(); err != nil {
 		return nil, fmt.Errorf("openIDTokenIssuerTrustCertsFilePath: %w", err)
 	}
@@ -47,10 +49,13 @@ func NewOpenID(o OpenIDOptions) (_ Provider, err error) {
 		if err := client.checkURL(issuer); err != nil {
 			return nil, fmt.Errorf("openIDAllowedTokenIssuers: %w", err)
 		}
-		p.issuers[issuer] = &keyCache{opts: &o, fetch: func(ctx context.Context) (*keySet, error) { return client.discoverKeys(ctx, issuer) }}
+		p.issuers[issuer] = &keyCache{
+			opts: &o, fetch: func(ctx context.Context) (*keySet, error) { return client.discoverKeys(ctx, issuer) },
+		}
 	}
 	if o.FallbackDiscoveryMode != "" && o.FallbackDiscoveryMode != "DISABLED" {
-		if p.fallback, err = kubernetesKeys(&o, client); err != nil {
+		p.fallback, err = kubernetesKeys(&o, client)
+		if err != nil {
 			return nil, fmt.Errorf("openIDFallbackDiscoveryMode: %w", err)
 		}
 	}

@@ -12,7 +12,8 @@ const retryFetch = 2 * time.Second
 
 var errNoKeys = fmt.Errorf("%w: the broker could not fetch the issuer's keys, and has logged why", ErrUnavailable)
 
-// keyCache keeps the keys of one issuer. One fetch runs at a time, and clients cannot make it run more often than the options say.
+// keyCache keeps the keys of one issuer. One fetch runs at a time, and clients cannot make it run more often than the options
+// say.
 type keyCache struct {
 	opts  *OpenIDOptions
 	fetch func(context.Context) (*keySet, error) // ends by its own timeouts

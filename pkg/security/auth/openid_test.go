@@ -48,9 +48,13 @@ func (s *issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/.well-known/openid-configuration":
 		out.Encode(s.says.Load())
 	case r.URL.Path == "/openid/v1/jwks":
-		out.Encode(Claims{"keys": []any{Claims{"kty": "new"}, jose.JSONWebKey{KeyID: "hmac", Key: recorded("HS256.key")}, s.public.Load()}})
+		out.Encode(Claims{
+			"keys": []any{Claims{"kty": "new"}, jose.JSONWebKey{KeyID: "hmac", Key: recorded("HS256.key")}, s.public.Load()},
+		})
 	case r.PostFormValue("client_secret") == "s3&cret":
-		out.Encode(Claims{"access_token": s.token(Claims{"sub": r.PostFormValue("client_id"), "aud": r.PostFormValue("audience")}), "expires_in": 3600})
+		out.Encode(Claims{
+			"access_token": s.token(Claims{"sub": r.PostFormValue("client_id"), "aud": r.PostFormValue("audience")}), "expires_in": 3600,
+		})
 	default:
 		http.Error(w, r.PostForm.Encode(), http.StatusUnauthorized)
 	}
@@ -97,7 +101,8 @@ func TestOpenID(t *testing.T) {
 	if n := s.calls.Load(); n != 2 {
 		t.Errorf("%d calls, want one discovery and one for the keys", n)
 	}
-	expect(t, "published HMAC key", p, must(must(ReadSecretKey(secretKey)).Sign("", s.claims(nil), map[string]string{"kid": "hmac"})), errKeyID)
+	expect(t, "published HMAC key",
+		p, must(must(ReadSecretKey(secretKey)).Sign("", s.claims(nil), map[string]string{"kid": "hmac"})), errKeyID)
 	s.rotate("second")
 	expect(t, "new key", p, s.token(nil), nil)
 	expect(t, "withdrawn key", p, first, errKeyID)
@@ -142,8 +147,12 @@ func TestTokenAndOpenIDTogether(t *testing.T) {
 		for _, data := range []string{tokenOf("alice").Data, s.token(nil), sign(Claims{"exp": 1}), s.token(Claims{"exp": 1})} {
 			a.Connect(t.Context(), Credentials{Method: MethodToken, Data: data}, Original{})
 		}
-		want := []Outcome{{nameToken, "token", "", 1}, {nameOpenID, "token", "", 1}, {nameToken, "token", "INVALID_TOKEN", 1}, {nameOpenID, "token", "EXPIRED_JWT", 1}}
-		if got := a.Stats(); !slices.Equal(got.Outcomes, want) || got.ExpiredTokens != 2 || got.TokensByMinutesLeft != [...]int64{2: 1, 12: 1} {
+		want := []Outcome{
+			{nameToken, "token", "", 1}, {nameOpenID, "token", "", 1}, {nameToken, "token", "INVALID_TOKEN", 1},
+			{nameOpenID, "token", "EXPIRED_JWT", 1},
+		}
+		got := a.Stats()
+		if !slices.Equal(got.Outcomes, want) || got.ExpiredTokens != 2 || got.TokensByMinutesLeft != [...]int64{2: 1, 12: 1} {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -154,10 +163,13 @@ func TestKeyCacheByTheClock(t *testing.T) {
 		var fetches atomic.Int64
 		var down atomic.Bool
 		c := &keyCache{
-			opts: &OpenIDOptions{KeyIDMissRefresh: time.Minute, CacheRefresh: time.Hour, CacheExpiration: 2 * time.Hour, Logger: slog.New(slog.DiscardHandler)},
+			opts: &OpenIDOptions{
+				KeyIDMissRefresh: time.Minute, CacheRefresh: time.Hour, CacheExpiration: 2 * time.Hour, Logger: slog.New(slog.DiscardHandler),
+			},
 			fetch: func(context.Context) (*keySet, error) {
 				fetches.Add(1)
-				if time.Sleep(time.Second); down.Load() {
+				time.Sleep(time.Second)
+				if down.Load() {
 					return nil, errors.New("down")
 				}
 				return &keySet{byID: map[string][]Key{"known": {{}}}}, nil

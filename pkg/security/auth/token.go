@@ -30,11 +30,13 @@ func NewToken(o TokenOptions) (_ Provider, err error) {
 	case o.AudienceClaim != "" && o.Audience == "":
 		return nil, errors.New("tokenAudienceClaim needs tokenAudience")
 	case o.SecretKey != "":
-		if p.key, err = ReadSecretKey(o.SecretKey); err != nil {
+		p.key, err = ReadSecretKey(o.SecretKey)
+		if err != nil {
 			return nil, fmt.Errorf("tokenSecretKey: %w", err)
 		}
 	case o.PublicKey != "":
-		if p.key, err = ReadPublicKey(o.PublicKey); err != nil {
+		p.key, err = ReadPublicKey(o.PublicKey)
+		if err != nil {
 			return nil, fmt.Errorf("tokenPublicKey: %w", err)
 		}
 		if err := p.key.Fits(o.PublicAlg); err != nil {

@@ -58,7 +58,8 @@ func encodingsOfPublicKey() [][]byte {
 	pkcs1 := x509.MarshalPKCS1PublicKey(must(x509.ParsePKIXPublicKey(der)).(*rsa.PublicKey))
 	return [][]byte{
 		der, base64.StdEncoding.AppendEncode(nil, der),
-		pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "RSA PUBLIC KEY", Bytes: pkcs1}),
+		pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}),
+		pem.EncodeToMemory(&pem.Block{Type: "RSA PUBLIC KEY", Bytes: pkcs1}),
 	}
 }
 
@@ -109,11 +110,15 @@ func TestTokenClaims(t *testing.T) {
 		"exp 0":               {token: sign(Claims{"sub": "alice", "exp": 0}), want: ErrExpired},
 		"exp as text":         {token: sign(Claims{"sub": "alice", "exp": "never"}), want: errMalformed},
 		"early":               {token: sign(Claims{"sub": "alice", "nbf": in(time.Hour)}), want: errNotYet},
-		"skew":                {TokenOptions{AllowedClockSkew: time.Hour}, sign(Claims{"sub": "alice", "exp": in(-time.Minute), "nbf": in(time.Minute)}), nil},
-		"role claim":          {TokenOptions{AuthClaim: "roles"}, sign(Claims{"sub": "bob", "roles": []string{"alice", "bob"}}), nil},
-		"audience":            {TokenOptions{Audience: "us"}, sign(Claims{"sub": "alice", "aud": []string{"them", "us"}}), nil},
-		"no audience":         {TokenOptions{Audience: "us"}, good, errAudience},
-		"audience claim":      {TokenOptions{Audience: "us", AudienceClaim: "to"}, sign(Claims{"sub": "alice", "aud": "us", "to": "them"}), errAudience},
+		"skew": {
+			TokenOptions{AllowedClockSkew: time.Hour}, sign(Claims{"sub": "alice", "exp": in(-time.Minute), "nbf": in(time.Minute)}), nil,
+		},
+		"role claim":  {TokenOptions{AuthClaim: "roles"}, sign(Claims{"sub": "bob", "roles": []string{"alice", "bob"}}), nil},
+		"audience":    {TokenOptions{Audience: "us"}, sign(Claims{"sub": "alice", "aud": []string{"them", "us"}}), nil},
+		"no audience": {TokenOptions{Audience: "us"}, good, errAudience},
+		"audience claim": {
+			TokenOptions{Audience: "us", AudienceClaim: "to"}, sign(Claims{"sub": "alice", "aud": "us", "to": "them"}), errAudience,
+		},
 	} {
 		c.o.SecretKey = secretKey
 		expect(t, name, must(NewToken(c.o)), c.token, c.want)

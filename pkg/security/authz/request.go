@@ -42,7 +42,8 @@ func (r Request) lacking() string {
 	case r.Need == TenantAdmin:
 		return fmt.Sprintf("is not an admin of the tenant %.200q", r.Namespace.Tenant)
 	case r.Need == Replicate:
-		return fmt.Sprintf("is not an admin of the tenant %.200q, nor in replicatorRoles with the permission to produce", r.Namespace.Tenant)
+		return fmt.Sprintf("is not an admin of the tenant %.200q, nor in replicatorRoles with the permission to produce",
+			r.Namespace.Tenant)
 	case r.Topic != nil:
 		return fmt.Sprintf("has no permission to %s on %s", r.Need, r.Topic)
 	}

@@ -71,7 +71,8 @@ func (o *Rules) subscriptionDenial(role string, r Request, g *Grants) string {
 	case r.Subscription == naming.CompactionSubscription:
 		return fmt.Sprintf("is not an admin of the tenant, and the subscription %s stands for the compacted messages", r.Subscription)
 	case strings.HasPrefix(r.Subscription, naming.ReplicatorSubscription("")):
-		return fmt.Sprintf("is not an admin of the tenant, and the subscription %.200q is the backlog for another cluster", r.Subscription)
+		return fmt.Sprintf("is not an admin of the tenant, and the subscription %.200q is the backlog for another cluster",
+			r.Subscription)
 	case r.Need != Consume:
 		r.Need = Consume
 		return o.denialReason(role, r, g)
@@ -86,7 +87,8 @@ func (o *Rules) subscriptionDenial(role string, r Request, g *Grants) string {
 func (o *Rules) meets(role string, r Request, g *Grants) bool {
 	granted := func(action Need) bool {
 		return o.lists(g.Namespace.Roles, role, action) || r.Topic != nil && (o.lists(g.Topic.Roles, role, action) ||
-			o.lists(g.Namespace.Topics[r.Topic.String()], role, action) || o.lists(g.Namespace.Topics[r.Topic.Partitioned().String()], role, action))
+			o.lists(g.Namespace.Topics[r.Topic.String()], role, action) ||
+			o.lists(g.Namespace.Topics[r.Topic.Partitioned().String()], role, action))
 	}
 	switch r.Need {
 	case Produce, Consume:
@@ -119,7 +121,8 @@ func (o *Rules) lists(actionsByRole map[string][]string, role string, action Nee
 	for pattern, actions := range actionsByRole {
 		start, openEnd := strings.CutSuffix(pattern, "*")
 		end, openStart := strings.CutPrefix(pattern, "*")
-		if (openEnd && strings.HasPrefix(role, start) || openStart && strings.HasSuffix(role, end)) && slices.Contains(actions, string(action)) {
+		if (openEnd && strings.HasPrefix(role, start) || openStart && strings.HasSuffix(role, end)) &&
+			slices.Contains(actions, string(action)) {
 			return true
 		}
 	}

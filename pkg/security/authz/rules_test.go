@@ -20,7 +20,9 @@ func TestWhoIsAllowed(t *testing.T) {
 				"pub": {"produce"}, "sub": {"consume"}, "both": {"produce", "consume"}, "": {"produce"}, "fn": {"functions", "superuser"},
 				"app.*": {"produce"}, "*.eu": {"consume"}, "a*x": {"consume"},
 			},
-			Topics:        policy.Map[roles]{"persistent://t/n/orders": {"listed": {"produce"}}, "persistent://t/n/other": {"fn": {"produce"}}},
+			Topics: policy.Map[roles]{
+				"persistent://t/n/orders": {"listed": {"produce"}}, "persistent://t/n/other": {"fn": {"produce"}},
+			},
 			Subscriptions: roles{"billing": {"sub", "pub"}, "open": {}},
 		},
 		Topic: policy.Permissions{Roles: roles{"one": {"consume"}}},

@@ -59,7 +59,8 @@ func LoadCA(certFile, keyFile string) (*CA, error) {
 		return nil, err
 	}
 	ca := &CA{Pair: Pair{cert, key}}
-	if ca.signer, err = ca.TLS(); err != nil {
+	ca.signer, err = ca.TLS()
+	if err != nil {
 		return nil, fmt.Errorf("CA %s with key %s: %w", certFile, keyFile, err)
 	}
 	if !ca.signer.Leaf.IsCA {
@@ -113,7 +114,10 @@ func (ca *CA) IssueFiles(dir string, r Request) (Options, error) {
 	if err != nil {
 		return Options{}, err
 	}
-	o := Options{Name: r.Name, CertFile: filepath.Join(dir, r.Name+".pem"), KeyFile: filepath.Join(dir, r.Name+".key"), TrustFile: filepath.Join(dir, "ca.pem")}
+	o := Options{
+		Name: r.Name, CertFile: filepath.Join(dir, r.Name+".pem"), KeyFile: filepath.Join(dir, r.Name+".key"),
+		TrustFile: filepath.Join(dir, "ca.pem"),
+	}
 	return o, errors.Join(pair.Write(o.CertFile, o.KeyFile), WriteFile(o.TrustFile, ca.Cert, 0o644))
 }
 
@@ -140,5 +144,8 @@ func sign(c *x509.Certificate, issuer *tls.Certificate) (Pair, error) {
 		return Pair{}, err
 	}
 	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	return Pair{pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})}, err
+	return Pair{
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}),
+	}, err
 }

@@ -85,7 +85,8 @@ func TestChangeOfCABySymlink(t *testing.T) {
 		mount := func(side string, issuer *CA, trusted ...[]byte) Options {
 			dir, link := t.TempDir(), filepath.Join(root, side)
 			o := must(issuer.IssueFiles(dir, Request{Name: "x", Hosts: []string{"x"}}))
-			must(0, errors.Join(WriteFile(o.TrustFile, slices.Concat(trusted...), 0o600), os.Symlink(dir, link+"~"), os.Rename(link+"~", link)))
+			must(0, errors.Join(WriteFile(o.TrustFile, slices.Concat(trusted...), 0o600), os.Symlink(dir, link+"~"),
+				os.Rename(link+"~", link)))
 			return Options{CertFile: link + "/x.pem", KeyFile: link + "/x.key", TrustFile: link + "/ca.pem"}
 		}
 		server := open(t, mount("server", old, old.Cert)).Server(&tls.Config{ClientAuth: tls.RequireAndVerifyClientCert})
@@ -147,7 +148,9 @@ func TestUnusableFilesChangeNothing(t *testing.T) {
 
 func TestBadRequests(t *testing.T) {
 	ca := must(NewCA("ca", 0))
-	for _, r := range []Request{{Name: "a/b"}, {Name: "ca"}, {}, {Name: "a", Hosts: []string{"a:1"}}, {Name: "a", Hosts: []string{""}}} {
+	for _, r := range []Request{
+		{Name: "a/b"}, {Name: "ca"}, {}, {Name: "a", Hosts: []string{"a:1"}}, {Name: "a", Hosts: []string{""}},
+	} {
 		if _, err := ca.IssueFiles(t.TempDir(), r); err == nil {
 			t.Errorf("%+v is issued", r)
 		}

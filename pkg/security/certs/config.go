@@ -83,7 +83,8 @@ func (s *Source) Client(base *tls.Config, host string) *tls.Config {
 	config.InsecureSkipVerify = true
 	next := config.VerifyConnection
 	config.VerifyConnection = func(state tls.ConnectionState) (err error) {
-		if state.VerifiedChains, err = s.VerifyServer(state.PeerCertificates, host); err != nil || next == nil {
+		state.VerifiedChains, err = s.VerifyServer(state.PeerCertificates, host)
+		if err != nil || next == nil {
 			return err
 		}
 		return next(state)
@@ -91,7 +92,8 @@ func (s *Source) Client(base *tls.Config, host string) *tls.Config {
 	return config
 }
 
-// Dialer returns a function for http.Transport.DialTLSContext and the like. It connects as Client says, and completes the handshake.
+// Dialer returns a function for http.Transport.DialTLSContext and the like. It connects as Client says, and completes the
+// handshake.
 func (s *Source) Dialer(base *tls.Config) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		d := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: s.Client(base, address)}

@@ -38,7 +38,8 @@ func (s *Source) observe() (metric.Registration, error) {
 			report("certificate", c.Leaf, s.pair.stale.Load())
 		}
 		if b := s.trust.value.Load(); b != nil {
-			report("trust", slices.MinFunc(b.cas, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }), s.trust.stale.Load())
+			report("trust", slices.MinFunc(b.cas, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }),
+				s.trust.stale.Load())
 		}
 		return nil
 	}, expiry, stale)

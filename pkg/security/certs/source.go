@@ -71,7 +71,9 @@ func Open(o Options) (*Source, error) {
 	}
 	s := &Source{opts: o}
 	if o.CertFile != "" {
-		s.pair = watched[tls.Certificate]{paths: slices.Compact([]string{o.CertFile, o.KeyFile}), decode: o.DecodePair, parse: s.parsePair}
+		s.pair = watched[tls.Certificate]{
+			paths: slices.Compact([]string{o.CertFile, o.KeyFile}), decode: o.DecodePair, parse: s.parsePair,
+		}
 	}
 	if o.TrustFile != "" {
 		s.trust = watched[bundle]{paths: []string{o.TrustFile}, decode: o.DecodeTrust, parse: s.parseTrust}
@@ -139,7 +141,8 @@ func (w *watched[T]) refresh(log *slog.Logger) {
 func (w *watched[T]) read() (changed bool, err error) {
 	contents := make([][]byte, len(w.paths))
 	for i, path := range w.paths {
-		if contents[i], err = readFile(path); err != nil {
+		contents[i], err = readFile(path)
+		if err != nil {
 			return false, err
 		}
 	}
@@ -148,7 +151,8 @@ func (w *watched[T]) read() (changed bool, err error) {
 	}
 	pems := slices.Clone(contents)
 	for i := 0; w.decode != nil && i < len(pems); i++ {
-		if pems[i], err = w.decode(contents[i]); err != nil {
+		pems[i], err = w.decode(contents[i])
+		if err != nil {
 			return false, fmt.Errorf("%s: %w", w.paths[i], err)
 		}
 	}
@@ -167,7 +171,8 @@ func (s *Source) parsePair(pems [][]byte) (*tls.Certificate, error) {
 		return nil, fmt.Errorf("certificate %s with key %s: %w", s.opts.CertFile, s.opts.KeyFile, err)
 	}
 	if now, leaf := time.Now(), pair.Leaf; now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
-		s.opts.Logger.Warn("the TLS certificate is not valid now", "file", s.opts.CertFile, "from", leaf.NotBefore, "until", leaf.NotAfter)
+		s.opts.Logger.Warn("the TLS certificate is not valid now", "file", s.opts.CertFile, "from", leaf.NotBefore,
+			"until", leaf.NotAfter)
 	}
 	return &pair, nil
 }

@@ -20,7 +20,8 @@ const FirstByte = 0x16
 // refusal is the TLS alert protocol_version. It tells Diagnose why a plain connection ends.
 const refusal = "\x15\x03\x03\x00\x02\x02\x46"
 
-// Listener returns a listener whose connections do the TLS handshake at their first Read or Write. Its user must set a deadline for that.
+// Listener returns a listener whose connections do the TLS handshake at their first Read or Write. Its user must set a deadline
+// for that.
 func (e *Endpoint) Listener(l net.Listener) net.Listener {
 	if e == nil {
 		return l
@@ -89,7 +90,8 @@ func (l *listener) handshake(c *accepted) (net.Conn, error) {
 		return nil, err
 	}
 	secured := l.owner.track(server, "")
-	if c.secured.Store(secured); c.closed.Load() {
+	c.secured.Store(secured)
+	if c.closed.Load() {
 		_ = secured.Close() // Close came too early to see it
 	}
 	return secured, nil

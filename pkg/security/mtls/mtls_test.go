@@ -105,7 +105,10 @@ func TestExpiryEndsAConnection(t *testing.T) {
 
 func TestNeighbouringPhasesConnect(t *testing.T) {
 	ca := must(certs.NewCA("ca", 0))
-	phases := []*Endpoint{nil, endpoint(t, ca, 0, Options{AcceptPlain: true, DialPlain: true}), endpoint(t, ca, 0, Options{AcceptPlain: true}), endpoint(t, ca, 0, Options{})}
+	phases := []*Endpoint{
+		nil, endpoint(t, ca, 0, Options{AcceptPlain: true, DialPlain: true}), endpoint(t, ca, 0, Options{AcceptPlain: true}),
+		endpoint(t, ca, 0, Options{}),
+	}
 	for i := range 3 {
 		if a, b := phases[i], phases[i+1]; !echoes(connect(t, a, echo(t, b))) || !echoes(connect(t, b, echo(t, a))) {
 			t.Errorf("phases %d and %d do not connect", i, i+1)

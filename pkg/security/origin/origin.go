@@ -73,7 +73,8 @@ func (g *Guard) CheckGet(r *http.Request) error {
 	return g.Check(r)
 }
 
-// CheckHost refuses only DNS rebinding. It is enough for a GET that changes nothing, since browsers hide its answer from foreign pages.
+// CheckHost refuses only DNS rebinding. It is enough for a GET that changes nothing, since browsers hide its answer from foreign
+// pages.
 func (g *Guard) CheckHost(r *http.Request) error {
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if r.TLS != nil || local == nil || !local.IP.IsLoopback() || !isBrowser(r) {
@@ -84,13 +85,15 @@ func (g *Guard) CheckHost(r *http.Request) error {
 		g != nil && slices.Contains(g.hosts, host) {
 		return nil
 	}
-	return fmt.Errorf("%w: the browser has reached this machine's loopback as %.200q; use localhost, or add the address to webServiceTrustedOrigins", ErrForeign, r.Host)
+	return fmt.Errorf("%w: the browser has reached this machine's loopback as %.200q; use localhost, or add the address to "+
+		"webServiceTrustedOrigins", ErrForeign, r.Host)
 }
 
 // isBrowser does not go by the user agent alone, because PowerShell calls itself Mozilla too.
 func isBrowser(r *http.Request) bool {
 	_, hasLanguages := r.Header["Accept-Language"]
-	return r.Header.Get("Sec-Fetch-Site") != "" || hasLanguages && (r.Header.Get("Origin") != "" || strings.HasPrefix(r.UserAgent(), "Mozilla/"))
+	return r.Header.Get("Sec-Fetch-Site") != "" ||
+		hasLanguages && (r.Header.Get("Origin") != "" || strings.HasPrefix(r.UserAgent(), "Mozilla/"))
 }
 
 func hostName(hostPort string) string {

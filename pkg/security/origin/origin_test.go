@@ -43,11 +43,17 @@ func TestWhoIsRefused(t *testing.T) {
 		{"a trusted proxy on this machine", loopback, "proxy.example.com:81", browser + "Origin: http://proxy.example.com:81", ""},
 		{"a trusted page", loopback, "localhost", browser + "Sec-Fetch-Site: cross-site|Origin: https://app.example.com", ""},
 		{"a foreign page", loopback, "localhost", browser + "Sec-Fetch-Site: cross-site|Origin: https://example.org", "Check CheckGet"},
-		{"another port", loopback, "localhost:8080", browser + "Sec-Fetch-Site: same-site|Origin: http://localhost:3000", "Check CheckGet"},
+		{
+			"another port", loopback, "localhost:8080",
+			browser + "Sec-Fetch-Site: same-site|Origin: http://localhost:3000", "Check CheckGet",
+		},
 		{"a sandboxed page", network, "b", browser + "Origin: null", "Check CheckGet"},
 		{"an image", loopback, "localhost", browser + "Sec-Fetch-Site: cross-site", "Check CheckGet"},
 		{"an image over plain HTTP", network, "b", browser, "CheckGet"},
-		{"rebinding, a POST", loopback, "example.org:8080", "Accept-Language: en|Origin: http://example.org:8080", "Check CheckGet CheckHost"},
+		{
+			"rebinding, a POST", loopback, "example.org:8080", "Accept-Language: en|Origin: http://example.org:8080",
+			"Check CheckGet CheckHost",
+		},
 		{"rebinding, a GET", loopback, "localhost.example.org:8080", browser, "Check CheckGet CheckHost"},
 	} {
 		r := request(c.local, c.host, c.headers)
@@ -67,7 +73,9 @@ func TestWhoIsRefused(t *testing.T) {
 }
 
 func TestWhatIsNoOrigin(t *testing.T) {
-	for _, text := range []string{"*", "example.com", "localhost:3000", "https://*.example.com", "https://example.com/app", "https://u@example.com", "null"} {
+	for _, text := range []string{
+		"*", "example.com", "localhost:3000", "https://*.example.com", "https://example.com/app", "https://u@example.com", "null",
+	} {
 		if _, err := New([]string{text}); err == nil || !strings.Contains(err.Error(), text) {
 			t.Errorf("%s: %v", text, err)
 		}

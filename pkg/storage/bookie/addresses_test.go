@@ -59,7 +59,8 @@ func TestShuffledAddresses(t *testing.T) {
 			o.AdvertisedAddress, o.Dial = b.addr, s.net.Dialer(id)
 			o.Logger = s.said.logger()
 			var err error
-			if b.Bookie, err = Open(context.Background(), o); err != nil {
+			b.Bookie, err = Open(context.Background(), o)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -103,7 +103,9 @@ func (a *auditor) runOnce(ctx context.Context, meta *metagroup.Group) error {
 }
 
 // placeMembers writes the metadata group's record when it is missing, or a member must be replaced or added.
-func (a *auditor) placeMembers(ctx context.Context, g *metagroup.Group, planner *placement.Planner, known *metadata.GroupInfo) error {
+func (a *auditor) placeMembers(
+	ctx context.Context, g *metagroup.Group, planner *placement.Planner, known *metadata.GroupInfo,
+) error {
 	key := metadata.GroupKey(ledger.MetadataGroup)
 	voters := g.Voters()
 	if known == nil { // the first leader creates it

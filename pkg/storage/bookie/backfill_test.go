@@ -61,13 +61,17 @@ func TestBackfill(t *testing.T) {
 	c.delete(8)
 	c.replicated(others, 7, want)
 	slow := c.change
-	c.change = func(o *Options) { slow(o); o.BackfillBytesPerSecond = 1 } // one record, then a long pause
+	c.change = func(o *Options) {
+		slow(o)
+		o.BackfillBytesPerSecond = 1
+	} // one record, then a long pause
 	c.start(away, nil)
 	c.eventually(away+" has the snapshot", func() bool {
 		g := c.nodes[away].groups.Get(1)
 		return g != nil && g.FSM.Applied() >= 60 && g.Backfiller.Missing() > 0
 	})
-	if got, res := c.read(away, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 75, Confirmed: 79}); len(got) == 0 && res.Code != bookiepb.Code_UNREADABLE && res.Code != bookiepb.Code_BEHIND {
+	got, res := c.read(away, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 75, Confirmed: 79})
+	if len(got) == 0 && res.Code != bookiepb.Code_UNREADABLE && res.Code != bookiepb.Code_BEHIND {
 		t.Errorf("an entry that is not here yet: %v", res)
 	}
 	c.stop(away)
@@ -182,8 +186,8 @@ func newPruningCluster(t *testing.T) (*cluster, map[ledger.ID][]string) {
 	return c, want
 }
 
-// Ledgers are deleted while a replica fetches its entries, and the others give up what only those had of a record. The replica gets
-// the rest of it, and nobody is told that entries are lost.
+// Ledgers are deleted while a replica fetches its entries, and the others give up what only those had of a record. The replica
+// gets the rest of it, and nobody is told that entries are lost.
 func TestDeleteAmidABackfill(t *testing.T) {
 	c, want := newPruningCluster(t)
 	away, others := c.follower()
@@ -197,7 +201,10 @@ func TestDeleteAmidABackfill(t *testing.T) {
 	c.replicated(others, 7, want[7])
 	c.configure(func(o *Options) { o.BackfillBytesPerSecond = 64 << 10 }) // some seconds
 	c.start(away, nil)
-	c.eventually("it fetches", func() bool { g := c.nodes[away].groups.Get(1); return g != nil && g.Backfiller.Missing() > 0 })
+	c.eventually("it fetches", func() bool {
+		g := c.nodes[away].groups.Get(1)
+		return g != nil && g.Backfiller.Missing() > 0
+	})
 	for id := range want {
 		if id != 7 {
 			c.delete(id)
@@ -218,8 +225,8 @@ func TestDeleteAmidABackfill(t *testing.T) {
 	c.serves(away, 7, want[7])
 }
 
-// A replica that led and was cut off comes back with entries that were never committed. Who asks it for the records that have their
-// indexes now does not get them.
+// A replica that led and was cut off comes back with entries that were never committed. Who asks it for the records that have
+// their indexes now does not get them.
 func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	c.create(7)
@@ -228,13 +235,17 @@ func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
 	g := c.nodes["a"].groups.Get(1)
 	run, _ := c.locate("a", 7, 2)
 	ask := func(index uint64) (*bookiepb.FetchResponse, error) {
-		return g.Backfiller.Serve(&bookiepb.FetchRecord{Index: index, Offsets: []uint32{run.Offset}, Lengths: []uint32{run.Length}}, nil)
+		return g.Backfiller.Serve(&bookiepb.FetchRecord{
+			Index: index, Offsets: []uint32{run.Offset}, Lengths: []uint32{run.Length},
+		}, nil)
 	}
 	if out, err := ask(run.Index); err != nil || len(out.GetData()) != int(run.Length) {
 		t.Errorf("%v, %v", out, err)
 	}
 	next := g.Store.Group.LastIndex() + 1
-	if err := g.Store.StoreLog(&raft.Log{Index: next, Term: 1, Type: raft.LogCommand, Data: storagetest.Append(7, 1, 3, want[2])}); err != nil {
+	if err := g.Store.StoreLog(&raft.Log{
+		Index: next, Term: 1, Type: raft.LogCommand, Data: storagetest.Append(7, 1, 3, want[2]),
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := ask(next); err == nil {
@@ -242,8 +253,8 @@ func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
 	}
 }
 
-// A process that has no descriptor left does not know what it cannot read. It said that it did not have it: another replica took it
-// for lost, and the last one that had it was let go.
+// A process that has no descriptor left does not know what it cannot read. It said that it did not have it: another replica took
+// it for lost, and the last one that had it was let go.
 func TestReadErrorIsNotReportedAsMissing(t *testing.T) {
 	c, _ := newSoleReplica(t)
 	b := c.restartFresh("a")
@@ -260,8 +271,8 @@ func TestReadErrorIsNotReportedAsMissing(t *testing.T) {
 	}
 }
 
-// A disk was full when a snapshot was installed: the old log stayed, and ends before the snapshot. What the snapshot brought that is
-// not here was fetched again and again, and refused each time. Nothing of that log is handed out.
+// A disk was full when a snapshot was installed: the old log stayed, and ends before the snapshot. What the snapshot brought that
+// is not here was fetched again and again, and refused each time. Nothing of that log is handed out.
 func TestLogThatEndsBeforeItsSnapshot(t *testing.T) {
 	c := newCluster(t, 3, noTrailingLog)
 	c.create(7)
@@ -296,14 +307,16 @@ func TestLogThatEndsBeforeItsSnapshot(t *testing.T) {
 	}
 }
 
-// A snapshot was stored, and could not be read when it was to be installed. Raft goes on with its log, which was emptied behind its back.
+// A snapshot was stored, and could not be read when it was to be installed. Raft goes on with its log, which was emptied behind
+// its back.
 func TestLogOutlivesASnapshotThatIsNotInstalled(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.RecentBytes = 1 })
 	c.create(7)
 	want := c.write(7, 0, 5)
 	g := c.nodes["a"].groups.Get(1)
 	last := g.Store.Group.LastIndex()
-	if err := storagetest.WriteSnapshot(g.Snapshots, groupstate.NewFSM(fault.NewHealth(nil)).View(), last+10, g.Raft.CurrentTerm()); err != nil {
+	if err := storagetest.WriteSnapshot(g.Snapshots, groupstate.NewFSM(fault.NewHealth(nil)).View(), last+10,
+		g.Raft.CurrentTerm()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := g.Backfiller.RunOnce(t.Context()); err != nil || g.Store.Group.LastIndex() != last {
@@ -344,14 +357,17 @@ func TestRecordsReclaimedByPeersAreNotLost(t *testing.T) {
 		t.Errorf("%d records are lacking, %v, lost: %v", left, err, g.Backfiller.Unreadable())
 	}
 	hang.Release()
-	c.eventually("it has applied the deletion", func() bool { _, there := g.FSM.State(7); return !there })
+	c.eventually("it has applied the deletion", func() bool {
+		_, there := g.FSM.State(7)
+		return !there
+	})
 	if left, err := g.Backfiller.RunOnce(t.Context()); left != 0 || err != nil {
 		t.Errorf("%d records are lacking, %v", left, err)
 	}
 }
 
-// In a busy group a record has the entries of a thousand appends. It is read once for all of them, be they sent to another replica or
-// summed: it was read anew for each, and a leader that helped another replica had no time for its writers.
+// In a busy group a record has the entries of a thousand appends. It is read once for all of them, be they sent to another
+// replica or summed: it was read anew for each, and a leader that helped another replica had no time for its writers.
 func TestRecordIsReadOnceForAllItsRuns(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, -1 })
 	c.create(7)
@@ -388,7 +404,8 @@ func TestRecordIsReadOnceForAllItsRuns(t *testing.T) {
 	if out, err := g.Backfiller.Serve(ask, nil); err != nil || out.GetMissing() || reads.Swap(0) != 1 {
 		t.Errorf("it was not read once to be sent: %v, %v", out.GetMissing(), err)
 	}
-	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()}) != 0 || reads.Load() != 1 {
+	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7},
+		mend.Verification{Generation: g.Backfiller.Generation()}) != 0 || reads.Load() != 1 {
 		t.Errorf("it was read %d times to be summed", reads.Load())
 	}
 	reads.Store(0)

@@ -52,7 +52,8 @@ func (b *Bookie) confirmLeft(id ledger.GroupID) error {
 // spaceInterval is how often free space is checked. In a whole second, writers can use up all of MinFreeSpace.
 const spaceInterval = 100 * time.Millisecond
 
-// stopOnFailure stops the server once the bookie or its journal has failed. It has its own goroutine, because others may hang on the disk.
+// stopOnFailure stops the server once the bookie or its journal has failed. It has its own goroutine, because others may hang on
+// the disk.
 func (b *Bookie) stopOnFailure() {
 	select {
 	case <-b.journal.Failed():

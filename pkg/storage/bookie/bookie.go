@@ -111,7 +111,8 @@ func (b *Bookie) open() error {
 		return fmt.Errorf("%w: %s belongs to cluster %q, not %q", fault.ErrWrongCluster, o.DataDir, b.self.ClusterID, o.ClusterID)
 	}
 	b.log = o.Logger.With("bookie", b.self.BookieID)
-	if b.lock, err = o.FS.Lock(filepath.Join(o.DataDir, datadir.LockFile)); err != nil {
+	b.lock, err = o.FS.Lock(filepath.Join(o.DataDir, datadir.LockFile))
+	if err != nil {
 		if errors.Is(err, vfs.ErrLocked) {
 			return fmt.Errorf("data directory %s is in use by another process", o.DataDir)
 		}
@@ -121,7 +122,8 @@ func (b *Bookie) open() error {
 	if err := b.listen(); err != nil {
 		return err
 	}
-	if b.metrics, err = meters.NewMetrics(o.MeterProvider); err != nil {
+	b.metrics, err = meters.NewMetrics(o.MeterProvider)
+	if err != nil {
 		return err
 	}
 	b.reserve = datadir.OpenReserve(o, b.log)
@@ -134,7 +136,8 @@ func (b *Bookie) open() error {
 	b.links.Full, b.links.Calls = b.readOnly.DiskFull.Load, b.metrics.RaftCalls
 	b.links.DetectCrashes(b.ctx, o.Raft.RefusedAfter, b.work.Go, b.replaceLeader)
 	b.client = peers.NewMetaClient(b.self, cluster.Metadata, b.book, b.conns)
-	if b.journal, err = b.openJournal(); err != nil {
+	b.journal, err = b.openJournal()
+	if err != nil {
 		return fmt.Errorf("journal in %s: %w", o.Journal.Dir, err)
 	}
 	b.assemble()
@@ -142,7 +145,8 @@ func (b *Bookie) open() error {
 		return err
 	}
 	b.disks.check() // before it can be assigned replicas
-	if b.gauges, err = observeState(b); err != nil {
+	b.gauges, err = observeState(b)
+	if err != nil {
 		return err
 	}
 	b.serve()
@@ -163,7 +167,9 @@ func (b *Bookie) open() error {
 
 // assemble gives each part what it needs of the others. It starts nothing.
 func (b *Bookie) assemble() {
-	d := replica.Deps{Opts: &b.opts, Journal: b.journal, Links: b.links, Metrics: b.metrics, Log: b.log, ReadOnly: &b.readOnly, Reserve: b.reserve}
+	d := replica.Deps{
+		Opts: &b.opts, Journal: b.journal, Links: b.links, Metrics: b.metrics, Log: b.log, ReadOnly: &b.readOnly, Reserve: b.reserve,
+	}
 	b.groups = replica.NewSet(d, b.self.BookieID, b.health.Fail)
 	b.groups.Confirm, b.groups.Ask, b.groups.Ctx = b.confirmLeft, b.statusOf, b.ctx
 	b.groups.Opened = func(g *replica.Replica) {
@@ -211,15 +217,16 @@ func (b *Bookie) Failed() <-chan error { return b.failures }
 // Address returns the advertised address.
 func (b *Bookie) Address() string { return b.address }
 
-// PeerDiscovered takes the address that gossip reports for another bookie, which must prove its identity there. If most bookies restart at new
-// addresses, they need this to elect a metadata leader. An unregistered bookie is checked for a duplicate cluster.
+// PeerDiscovered takes the address that gossip reports for another bookie, which must prove its identity there. If most bookies
+// restart at new addresses, they need this to elect a metadata leader. An unregistered bookie is checked for a duplicate cluster.
 func (b *Bookie) PeerDiscovered(id, address string) {
 	b.book.Moved(id, address)
 	if address == "" || b.book.Known(id) {
 		return
 	}
 	b.work.Go(func() {
-		for wait := b.opts.ProbeInterval; lifetime.Pause(b.ctx, wait) == nil && !b.book.Known(id); wait = min(2*wait, peers.LogInterval) {
+		for wait := b.opts.ProbeInterval; lifetime.Pause(b.ctx, wait) == nil &&
+			!b.book.Known(id); wait = min(2*wait, peers.LogInterval) {
 			b.registration.checkDuplicateCluster(b.ctx, b.conns, Member{ID: id, Address: address})
 		}
 	})
@@ -236,7 +243,8 @@ func (b *Bookie) ClusterID() string { return b.self.ClusterID }
 func (b *Bookie) Ready(ctx context.Context) error {
 	tick := time.Tick(10 * time.Millisecond)
 	for {
-		if b.registration.registered.Load() && b.groups.Ready(b.registration.leaving.Load() || b.readOnly.Refuses()) && !b.member.behind() {
+		if b.registration.registered.Load() &&
+			b.groups.Ready(b.registration.leaving.Load() || b.readOnly.Refuses()) && !b.member.behind() {
 			return nil
 		}
 		select {
@@ -303,7 +311,8 @@ func (b *Bookie) close(ctx context.Context) error {
 	b.scrubbing.FinishBy(brief)
 	b.reads.FinishBy(brief)
 	if b.journal != nil {
-		if err := b.journal.Close(); b.journal.Err() == nil { // Failed has already reported a failed journal
+		err := b.journal.Close()
+		if b.journal.Err() == nil { // Failed has already reported a failed journal
 			errs = append(errs, err)
 		}
 	}

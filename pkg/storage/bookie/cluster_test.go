@@ -162,7 +162,8 @@ func (c *cluster) start(id string, l net.Listener) {
 	c.t.Helper()
 	b := c.nodes[id]
 	var err error
-	if b.Bookie, err = Open(context.Background(), c.options(b, l)); err != nil {
+	b.Bookie, err = Open(context.Background(), c.options(b, l))
+	if err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -258,7 +259,8 @@ func (c *cluster) stop(id string) {
 	}
 	b.Bookie = nil
 	// Who calls the next one at once is not to get the end of a connection to this one.
-	for conn := c.known(id); conn != nil && conn.GetState() == connectivity.Ready && conn.WaitForStateChange(ctx, connectivity.Ready); {
+	for conn := c.known(id); conn != nil && conn.GetState() == connectivity.Ready &&
+		conn.WaitForStateChange(ctx, connectivity.Ready); {
 	}
 }
 
@@ -366,7 +368,9 @@ func (c *cluster) want(res *bookiepb.Result, code bookiepb.Code, last int64) {
 }
 
 // open starts an append stream.
-func (c *cluster) openStream(ctx context.Context, id string, group ledger.GroupID) grpc.BidiStreamingClient[bookiepb.AppendRequest, bookiepb.AppendResponse] {
+func (c *cluster) openStream(
+	ctx context.Context, id string, group ledger.GroupID,
+) grpc.BidiStreamingClient[bookiepb.AppendRequest, bookiepb.AppendResponse] {
 	c.t.Helper()
 	ctx = grpcmeta.AppendToOutgoingContext(ctx, bookiepb.GroupHeader, strconv.Itoa(int(group)), bookiepb.ClusterHeader, "test")
 	s, err := c.bookie(id).Append(ctx)
@@ -389,7 +393,9 @@ func (c *cluster) read(id string, req *bookiepb.ReadRequest) ([]string, *bookiep
 }
 
 // readEntries fails the test if the answer is malformed, and only returns the error of a broken connection.
-func readEntries(ctx context.Context, t testing.TB, c bookiepb.BookieClient, req *bookiepb.ReadRequest) (out []string, _ *bookiepb.Result, _ error) {
+func readEntries(
+	ctx context.Context, t testing.TB, c bookiepb.BookieClient, req *bookiepb.ReadRequest,
+) (out []string, _ *bookiepb.Result, _ error) {
 	req.MaxEntries, req.MaxBytes = cmp.Or(req.MaxEntries, 1<<20), cmp.Or(req.MaxBytes, 1<<30)
 	s, err := c.Read(ctx, req)
 	if err != nil {

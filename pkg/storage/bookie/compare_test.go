@@ -80,7 +80,8 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 				})
 				c.compact(victim) // what is wrong is in its snapshots, too
 			}
-			if _, res := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 15, Confirmed: 19}); res.Code != bookiepb.Code_NO_ENTRY {
+			_, res := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 15, Confirmed: 19})
+			if res.Code != bookiepb.Code_NO_ENTRY {
 				t.Fatalf("the state is not spoilt: %v", res)
 			}
 			c.compareAll()

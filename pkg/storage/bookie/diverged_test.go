@@ -20,7 +20,10 @@ import (
 func (c *cluster) edit(id string, change func(g *journal.Group)) {
 	c.t.Helper()
 	b := c.nodes[id]
-	j, err := journal.Open(journal.Options{Dir: filepath.Join(b.data, "journal"), FS: b.disk, SegmentSize: 4 << 20, SyncData: true, WriteDeadline: time.Minute, TailSize: storagetest.TailSize})
+	j, err := journal.Open(journal.Options{
+		Dir: filepath.Join(b.data, "journal"), FS: b.disk, SegmentSize: 4 << 20, SyncData: true, WriteDeadline: time.Minute,
+		TailSize: storagetest.TailSize,
+	})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -38,7 +41,8 @@ func (c *cluster) setTerm(g *journal.Group, term uint64) {
 	}
 }
 
-// appendUncommitted adds n uncommitted appends to the log of a replica, in a term that no other replica has seen. It returns that term.
+// appendUncommitted adds n uncommitted appends to the log of a replica, in a term that no other replica has seen. It returns that
+// term.
 func (c *cluster) appendUncommitted(g *journal.Group, n int, data func(i ledger.EntryID) []byte) uint64 {
 	c.t.Helper()
 	v, err := g.GetStable([]byte(raftnode.TermKey))
@@ -94,9 +98,9 @@ func TestDivergedReplicaStartsAgain(t *testing.T) {
 	}
 }
 
-// The same when the log is damaged as well, and the replica began again before it was emptied; or when a loss of power ended a repair that had
-// forgotten it, and the group's values with it. What was never committed is not handed out in the place of what the snapshot names, though its
-// own checksums are right.
+// The same when the log is damaged as well, and the replica began again before it was emptied; or when a loss of power ended a
+// repair that had forgotten it, and the group's values with it. What was never committed is not handed out in the place of what
+// the snapshot names, though its own checksums are right.
 func TestDivergedReplicaWithADamagedLog(t *testing.T) {
 	for name, forgotten := range map[string]bool{"damaged": false, "forgotten": true} {
 		t.Run(name, func(t *testing.T) { testDivergedReplica(t, forgotten) })
@@ -150,9 +154,9 @@ func testDivergedReplica(t *testing.T, forgotten bool) {
 	c.awaitComplete(away)
 }
 
-// A replica comes back with entries that nobody else has, and one of them is damaged: so it begins again with a snapshot of its leader. It is
-// killed when it has that, before its log is gone. The next try does not take the log for what the snapshot names: its entries may be whole,
-// and of the right size.
+// A replica comes back with entries that nobody else has, and one of them is damaged: so it begins again with a snapshot of its
+// leader. It is killed when it has that, before its log is gone. The next try does not take the log for what the snapshot names:
+// its entries may be whole, and of the right size.
 func TestRepairOfADivergedReplicaIsCutShort(t *testing.T) {
 	c := newCluster(t, 3, shortLogs)
 	c.create(7)

@@ -39,7 +39,8 @@
 //	raftnode    one hashicorp/raft and its guards       offline     inspect, verify, dump, salvage
 //	metagroup   the metadata's Raft group
 //
-// This package wires them (bookie.go, server.go), has the tests that need whole bookies, and runs one type for each background job:
+// This package wires them (bookie.go, server.go), has the tests that need whole bookies, and runs one type for each background
+// job:
 //
 //	registration  this bookie's record and mode         member       its replica of the metadata group (membership.go)
 //	auditor       writes the groups' records            diskMonitor  read-only on a full disk (space.go)

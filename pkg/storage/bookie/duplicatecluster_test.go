@@ -13,8 +13,8 @@ import (
 	"geminga/pkg/testkit/storagetest"
 )
 
-// A later bookie is prepared under the cluster's id as the only one of its --members, and founds metadata of its own. Both sides say so
-// as soon as gossip tells them of one another. Of a bookie that has joined nobody says it.
+// A later bookie is prepared under the cluster's id as the only one of its --members, and founds metadata of its own. Both sides
+// say so as soon as gossip tells them of one another. Of a bookie that has joined nobody says it.
 func TestTwoClustersOfOneID(t *testing.T) {
 	var log lockedBuffer
 	c := newCluster(t, 1, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
@@ -43,12 +43,16 @@ func TestTwoClustersOfOneID(t *testing.T) {
 	}
 }
 
-// The bookie with which a cluster began loses its disk, and is prepared again as it was then: as the only one of its --members. It founds
-// metadata of its own, under its old id, which know of no other replica than its own. Nobody forgets anything by its word.
+// The bookie with which a cluster began loses its disk, and is prepared again as it was then: as the only one of its --members.
+// It founds metadata of its own, under its old id, which know of no other replica than its own. Nobody forgets anything by its
+// word.
 func TestWipedBookieFoundsMetadata(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	a, victim := c.nodes["a"], c.nodes["c"]
-	c.eventually("it is known who c is", func() bool { _, ok := a.book.Instance("c"); return ok })
+	c.eventually("it is known who c is", func() bool {
+		_, ok := a.book.Instance("c")
+		return ok
+	})
 	client, err := bookieclient.Open(bookieclient.Options{Bookies: []string{a.addr}})
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +78,8 @@ func TestWipedBookieFoundsMetadata(t *testing.T) {
 		t.Error("a replica may be forgotten by the word of metadata that never knew it")
 	}
 	asked()
-	if it, err := a.client.Get(t.Context(), metadata.GroupKey(ledger.MetadataGroup)); err != nil || !strings.Contains(string(it.Value), `"a"`) {
+	if it, err := a.client.Get(t.Context(), metadata.GroupKey(ledger.MetadataGroup)); err != nil ||
+		!strings.Contains(string(it.Value), `"a"`) {
 		t.Errorf("the metadata group is %s, %v", it.Value, err)
 	}
 }

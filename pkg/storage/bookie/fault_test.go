@@ -209,7 +209,9 @@ func (c *cluster) wiped(n *testBookie) Options {
 	c.stop(id)
 	n.disk = simdisk.NewMem()
 	n.fs = simdisk.NewInject(n.disk)
-	_, err := Init(InitOptions{DataDir: "/data", MetadataDir: metadataDir, FS: n.fs, BookieID: id, ClusterID: "test", Metadata: c.members})
+	_, err := Init(InitOptions{
+		DataDir: "/data", MetadataDir: metadataDir, FS: n.fs, BookieID: id, ClusterID: "test", Metadata: c.members,
+	})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -225,7 +227,8 @@ func TestWipedBookieIsRefused(t *testing.T) {
 	victim := c.nodes["c"]
 	o := c.wiped(victim)
 	var err error
-	if victim.Bookie, err = Open(context.Background(), o); err != nil {
+	victim.Bookie, err = Open(context.Background(), o)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := c.failure("c"); !errors.Is(err, fault.ErrIdentity) || !strings.Contains(err.Error(), "new id") {
@@ -237,15 +240,16 @@ func TestWipedBookieIsRefused(t *testing.T) {
 	c.create(7)
 }
 
-// A wiped bookie that is started again and again answers for a moment each time, before it has learnt that its id is taken. That is no
-// life of the one that is lost: its replicas would never be replaced.
+// A wiped bookie that is started again and again answers for a moment each time, before it has learnt that its id is taken. That
+// is no life of the one that is lost: its replicas would never be replaced.
 func TestWipedBookieIsSilent(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	victim := c.nodes["c"]
 	o := c.wiped(victim)
 	o.Dial = func(context.Context, string) (net.Conn, error) { return nil, fault.ErrUnavailable } // so it learns nothing
 	var err error
-	if victim.Bookie, err = Open(context.Background(), o); err != nil {
+	victim.Bookie, err = Open(context.Background(), o)
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.eventually("the answer is not taken for that of the lost one", func() bool {
@@ -302,7 +306,10 @@ func TestStrangersAreRefused(t *testing.T) {
 
 // The disk is nearly full: entries are refused before they are proposed, closes and deletes go on; room brings it back.
 func TestReadOnlyWhenNearlyFull(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.MinFreeSpace = 8 << 20; o.Journal.SegmentSize = 1 << 20 })
+	c := newCluster(t, 1, func(o *Options) {
+		o.MinFreeSpace = 8 << 20
+		o.Journal.SegmentSize = 1 << 20
+	})
 	b := c.nodes["a"]
 	c.create(7)
 	b.disk.SetCapacity(7 << 20)
@@ -314,8 +321,8 @@ func TestReadOnlyWhenNearlyFull(t *testing.T) {
 	c.create(8)
 }
 
-// A bookie gets a replica of a new group when its disk is full to the last byte. It serves on, and opens the replica when there is
-// room.
+// A bookie gets a replica of a new group when its disk is full to the last byte. It serves on, and opens the replica when there
+// is room.
 func TestFullDiskPostponesAReplica(t *testing.T) {
 	c := newCluster(t, 1, smallMarks)
 	c.fill(1, 7, 1)

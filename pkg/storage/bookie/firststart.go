@@ -55,7 +55,8 @@ func FirstStart(ctx context.Context, o FirstStartOptions) error {
 	}
 	defer lock.Close()
 	dirs := InitOptions{FS: disk, DataDir: o.DataDir, MetadataDir: filepath.Join(o.DataDir, "metadata")}
-	if c.Instance, err = beginFirstStart(dirs, c.Instance); err != nil {
+	c.Instance, err = beginFirstStart(dirs, c.Instance)
+	if err != nil {
 		return err
 	}
 	members, err := awaitFirstStart(ctx, o, c)

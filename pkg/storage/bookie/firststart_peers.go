@@ -69,7 +69,8 @@ func askMembers(ctx context.Context, conns *peers.Conns, c *datadir.Cluster) (ma
 		case err != nil:
 			missing = append(missing, fmt.Sprintf("%s at %s: %v", m.ID, m.Address, err))
 		case is.BookieID != m.ID || is.ClusterID != c.ClusterID:
-			missing = append(missing, fmt.Sprintf("%s at %s: bookie %q of cluster %q answers there", m.ID, m.Address, is.BookieID, is.ClusterID))
+			missing = append(missing,
+				fmt.Sprintf("%s at %s: bookie %q of cluster %q answers there", m.ID, m.Address, is.BookieID, is.ClusterID))
 		default:
 			found[m.ID] = metadata.BookieInfo{ID: m.ID, Address: m.Address, Instance: is.Instance}
 		}
@@ -97,7 +98,8 @@ func askMember(ctx context.Context, conns *peers.Conns, c *datadir.Cluster, m Me
 	case err != nil:
 		return datadir.Identity{}, errors.New(status.Convert(err).Message())
 	case !slices.Contains(header.Get(callerInstanceKey), c.Instance):
-		return datadir.Identity{}, fmt.Errorf("%w: the cluster of the bookie at %s began without this directory", ErrNotFirstStart, m.Address)
+		return datadir.Identity{}, fmt.Errorf("%w: the cluster of the bookie at %s began without this directory",
+			ErrNotFirstStart, m.Address)
 	}
 	return datadir.IdentityIn(header), nil
 }
@@ -108,7 +110,8 @@ func askRegistry(ctx context.Context, conns *peers.Conns, c *datadir.Cluster) (m
 	defer cancel()
 	switch item, err := readRegistration(ctx, conns, c.Identity, c.Metadata); {
 	case err != nil:
-		return nil, fmt.Errorf("the metadata of cluster %q at %s must answer, to tell a first start from a lost disk: %w", c.ClusterID, memberList(c.Metadata), err)
+		return nil, fmt.Errorf("the metadata of cluster %q at %s must answer, to tell a first start from a lost disk: %w", c.ClusterID,
+			memberList(c.Metadata), err)
 	case item.Version != 0:
 		return nil, fmt.Errorf("%w: %q is registered in the cluster", ErrNotFirstStart, c.BookieID)
 	}

@@ -26,7 +26,8 @@ func emptyBookies(t *testing.T) (a, b, c, later FirstStartOptions) {
 		defer l.Close()
 		members[i] = datadir.Member{ID: id, Address: l.Addr().String()}
 		all = append(all, FirstStartOptions{
-			DataDir: t.TempDir(), BookieID: id, ClusterID: "test", Metadata: members[:3], ListenAddress: members[i].Address, Waiting: func(error) {},
+			DataDir: t.TempDir(), BookieID: id, ClusterID: "test", Metadata: members[:3], ListenAddress: members[i].Address,
+			Waiting: func(error) {},
 		})
 	}
 	return all[0], all[1], all[2], all[3]
@@ -58,13 +59,18 @@ func heldAtFirstStart(t *testing.T, o FirstStartOptions, reason string) (stop fu
 	case err := <-ended:
 		t.Fatalf("%s does not wait for %q: %v", o.BookieID, reason, err)
 	}
-	return func() { cancel(); <-ended }
+	return func() {
+		cancel()
+		<-ended
+	}
 }
 
 func runAfterFirstStart(t *testing.T, o FirstStartOptions) *Bookie {
 	t.Helper()
 	wantFirstStart(t, o, nil)
-	b, err := Open(t.Context(), Options{DataDir: o.DataDir, ListenAddress: o.ListenAddress, Journal: JournalOptions{SegmentSize: 1 << 20, NoSync: true}})
+	b, err := Open(t.Context(), Options{
+		DataDir: o.DataDir, ListenAddress: o.ListenAddress, Journal: JournalOptions{SegmentSize: 1 << 20, NoSync: true},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

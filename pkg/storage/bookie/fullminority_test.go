@@ -85,7 +85,11 @@ func TestFullMinorityStartsAgain(t *testing.T) {
 // A full follower cannot store an entry, and so not the deletion behind it, which would give it room. The leader's log is
 // short, and grows no more, so it is never cut for its size: it makes way all the same.
 func TestIdleLogMakesWayForAFullFollower(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { patientElections(o); smallMarks(o); o.Reserve = 4 << 20 })
+	c := newCluster(t, 3, func(o *Options) {
+		patientElections(o)
+		smallMarks(o)
+		o.Reserve = 4 << 20
+	})
 	c.fill(1, 7, 1)
 	c.fill(1, 8, 1)
 	id, _ := c.follower()

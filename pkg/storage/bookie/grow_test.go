@@ -109,8 +109,8 @@ func growUnderFaults(t *testing.T, rng *rand.Rand) {
 	})
 }
 
-// grows has the first bookie begin alone, and writers go on while events happen to it and those that join. In the end all groups have the
-// replicas that they are to have, with all that was acknowledged.
+// grows has the first bookie begin alone, and writers go on while events happen to it and those that join. In the end all groups
+// have the replicas that they are to have, with all that was acknowledged.
 func (s *sim) grows(rng *rand.Rand, events func()) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var wg sync.WaitGroup
@@ -191,5 +191,8 @@ func TestGroupWithALostEntryGrows(t *testing.T) {
 	for id := range c.nodes {
 		c.serves(id, 8, other)
 	}
-	c.eventually("its record is settled", func() bool { info := c.record(1); return !info.Changing() })
+	c.eventually("its record is settled", func() bool {
+		info := c.record(1)
+		return !info.Changing()
+	})
 }

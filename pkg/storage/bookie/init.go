@@ -54,7 +54,11 @@ func Init(o InitOptions) (clusterID string, err error) {
 }
 
 func newClusterFile(clusterID, bookieID string, members []Member) (*datadir.Cluster, error) {
-	c := &datadir.Cluster{Format: datadir.ClusterFormat, Identity: datadir.Identity{ClusterID: clusterID, BookieID: bookieID, Instance: newID()}, Metadata: members}
+	c := &datadir.Cluster{
+		Format: datadir.ClusterFormat, Identity: datadir.Identity{
+			ClusterID: clusterID, BookieID: bookieID, Instance: newID(),
+		}, Metadata: members,
+	}
 	return c, c.Validate()
 }
 

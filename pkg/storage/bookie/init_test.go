@@ -76,7 +76,9 @@ func TestOpenRefusals(t *testing.T) {
 	fs := simdisk.NewMem()
 	dir := filepath.Join(t.TempDir(), "m")
 	open := func(change func(*Options)) error {
-		o := Options{DataDir: "/data", MetadataDir: dir, FS: fs, ListenAddress: "127.0.0.1:0", Journal: JournalOptions{SegmentSize: 64 << 10}}
+		o := Options{
+			DataDir: "/data", MetadataDir: dir, FS: fs, ListenAddress: "127.0.0.1:0", Journal: JournalOptions{SegmentSize: 64 << 10},
+		}
 		change(&o)
 		b, err := Open(context.Background(), o)
 		if err == nil {
@@ -99,7 +101,9 @@ func TestOpenRefusals(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if err := open(func(o *Options) { o.ListenAddress = l.Addr().String() }); err == nil || !strings.Contains(err.Error(), "in use") {
+	if err := open(func(o *Options) {
+		o.ListenAddress = l.Addr().String()
+	}); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("address in use: %v", err)
 	}
 	lock, err := fs.Lock("/data/lock")

@@ -50,8 +50,8 @@ func (c *cluster) tearEnd(id string) {
 	b.fs.FailIf(func(op simdisk.Op) bool { return op.Touches(newest, page, page+4096) }, vfs.ErrUnreadable)
 }
 
-// A loss of power may leave a sector that cannot be read where the journal ends, and nobody can tell what was there. The bookie starts when
-// its groups can do without it, and has all from them again; it does not as long as they may need what is here.
+// A loss of power may leave a sector that cannot be read where the journal ends, and nobody can tell what was there. The bookie
+// starts when its groups can do without it, and has all from them again; it does not as long as they may need what is here.
 func TestUnreadableEndOfTheJournal(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	victim, others := c.follower()
@@ -115,8 +115,9 @@ func (c *cluster) cutEnd(id string) {
 	}
 }
 
-// A bookie whose journal has lost something once does not know of which groups, and gets from others what it may have had of them. It
-// has had nothing of a group that is created later: where most replicas come to such bookies, there would be nobody to ask, ever.
+// A bookie whose journal has lost something once does not know of which groups, and gets from others what it may have had of
+// them. It has had nothing of a group that is created later: where most replicas come to such bookies, there would be nobody to
+// ask, ever.
 func TestGroupsAreCreatedAfterDamage(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.LedgerGroupsPerBookie = 1 })
 	for _, id := range []string{"a", "b", "c"} {

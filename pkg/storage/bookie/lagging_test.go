@@ -48,7 +48,8 @@ func TestSlowInstallUnderLoad(t *testing.T) {
 		lead := s.nodes[s.leader(1)].groups.Get(1)
 		next := ledger.EntryID(0)
 		propose := func(cmd []byte) {
-			if s.propose(lead.Transport.Self, cmd); t.Failed() {
+			s.propose(lead.Transport.Self, cmd)
+			if t.Failed() {
 				t.FailNow()
 			}
 		}
@@ -81,8 +82,8 @@ func TestSlowInstallUnderLoad(t *testing.T) {
 	})
 }
 
-// A replica takes a snapshot, which takes long, and is sent a newer one meanwhile. Then it leads. Who has only what the newer one covers
-// gets the rest, and not that snapshot again and again.
+// A replica takes a snapshot, which takes long, and is sent a newer one meanwhile. Then it leads. Who has only what the newer one
+// covers gets the rest, and not that snapshot again and again.
 func TestLeaderWithALateSnapshot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newSim(t, rand.New(rand.NewPCG(1, 1)), 3)

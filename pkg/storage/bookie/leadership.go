@@ -88,7 +88,8 @@ func (s *groupLeader) handOver(ctx context.Context) bool {
 			continue
 		}
 		status, err := s.statusOf(ctx, id)
-		if err != nil || status.GetReadOnly() || status.GetLeaving() || s.caughtUp(ctx, id) != nil || !slices.Contains(s.n.Voters(), id) {
+		if err != nil || status.GetReadOnly() || status.GetLeaving() || s.caughtUp(ctx, id) != nil ||
+			!slices.Contains(s.n.Voters(), id) {
 			continue
 		}
 		if err := s.transferTo(ctx, id); err != nil {

@@ -24,7 +24,8 @@ import (
 // TestDeadLeaderIsSucceededAtOnce takes the elections by timeout away: only the refused connections are left to tell that
 // a bookie died, in which the metadata group and its own ledger group had their leaders.
 func TestDeadLeaderIsSucceededAtOnce(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.Raft.Turn = storagetest.Patience / 10 }) // the first whose log is long enough wins, however slow it is
+	// the first whose log is long enough wins, however slow it is
+	c := newCluster(t, 3, func(o *Options) { o.Raft.Turn = storagetest.Patience / 10 })
 	dead := c.leader(ledger.MetadataGroup)
 	var groups []ledger.GroupID
 	for id, b := range c.nodes {
@@ -78,7 +79,9 @@ func TestFailedHandoverResumesProposals(t *testing.T) {
 	term := g.Raft.CurrentTerm()
 	ctx, cancel := context.WithTimeout(t.Context(), storagetest.Patience)
 	defer cancel()
-	if _, err := g.Transport.Serve(ctx, &raft.RequestVoteRequest{RPCHeader: header, Term: term + 1, LeadershipTransfer: true}, storagetest.Patience); err != nil {
+	if _, err := g.Transport.Serve(ctx, &raft.RequestVoteRequest{
+		RPCHeader: header, Term: term + 1, LeadershipTransfer: true,
+	}, storagetest.Patience); err != nil {
 		t.Fatal(err)
 	}
 	c.eventually("the lead was lost", func() bool { return g.Raft.CurrentTerm() > term })
@@ -87,7 +90,8 @@ func TestFailedHandoverResumesProposals(t *testing.T) {
 		if g.Raft.State() == raft.Leader {
 			return g.IsReady()
 		}
-		if tries++; tries%200 == 0 {
+		tries++
+		if tries%200 == 0 {
 			_ = c.nodes[well].groups.Get(1).Transport.SendTimeoutNow(lead) // as if its timeout were over
 		}
 		return false
@@ -120,7 +124,9 @@ func TestStaleAnswerDoesNotConfirmALeader(t *testing.T) {
 		}
 		go func() {
 			stream := &resultStream{ctx: t.Context()}
-			err := (&replica.LedgerService{Groups: s.nodes[old].groups}).Read(&bookiepb.ReadRequest{Group: 1, Ledger: 7, MaxEntries: 1, MaxBytes: 1}, stream)
+			err := (&replica.LedgerService{Groups: s.nodes[old].groups}).Read(&bookiepb.ReadRequest{
+				Group: 1, Ledger: 7, MaxEntries: 1, MaxBytes: 1,
+			}, stream)
 			done <- errors.Join(err, bookierpc.Describe(stream.result.Plain()))
 		}()
 		synctest.Wait()
@@ -205,7 +211,10 @@ func TestStartingReplicaCampaignsOnlyWithoutALeader(t *testing.T) {
 	next := c.nodes[c.leader(1)].node(1)
 	term := next.Raft.CurrentTerm()
 	c.start(first, nil)
-	c.eventually("it follows", func() bool { n := c.nodes[first].node(1); return n != nil && n.Leader() != "" })
+	c.eventually("it follows", func() bool {
+		n := c.nodes[first].node(1)
+		return n != nil && n.Leader() != ""
+	})
 	if now := next.Raft.CurrentTerm(); now != term || !next.Leads() {
 		t.Errorf("its return has raised the term from %d to %d", term, now)
 	}

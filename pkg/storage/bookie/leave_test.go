@@ -117,7 +117,9 @@ func TestRemovalBlocksNoOtherGroup(t *testing.T) {
 	c.replaced(1, victim, "d")
 	c.eventually("it serves no more", func() bool { return x.groups.Get(1) == nil })
 	c.replaced(2, victim, "d")
-	c.eventually("another group's replica is forgotten", func() bool { return !x.groups.Has(2) && !grouplog.HasData(x.journal.Group(2)) })
+	c.eventually("another group's replica is forgotten", func() bool {
+		return !x.groups.Has(2) && !grouplog.HasData(x.journal.Group(2))
+	})
 	if !grouplog.HasData(x.journal.Group(1)) {
 		t.Error("a replica is forgotten that is read from")
 	}
@@ -191,7 +193,10 @@ func TestMemberIsAddedAgainWhileItLeaves(t *testing.T) {
 // What could not be forgotten is tried again, though no record changes any more: on a full disk nothing else may give the space
 // back.
 func TestRemovalIsRetried(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { patientElections(o); o.TrailingLogBytes = -1 })
+	c := newCluster(t, 3, func(o *Options) {
+		patientElections(o)
+		o.TrailingLogBytes = -1
+	})
 	victim, _ := c.follower()
 	x := c.nodes[victim]
 	c.join("d")
@@ -213,7 +218,9 @@ func TestRemovedWhileItWaitsForSpace(t *testing.T) {
 	victim, _ := c.follower()
 	x := c.nodes[victim]
 	g := x.groups.Get(1)
-	full := x.fs.FailIf(func(op simdisk.Op) bool { return op.Kind == simdisk.OpWrite && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrNoSpace)
+	full := x.fs.FailIf(func(op simdisk.Op) bool {
+		return op.Kind == simdisk.OpWrite && strings.HasSuffix(op.Name, ".seg")
+	}, vfs.ErrNoSpace)
 	c.stop(c.leader(1))
 	<-full.Reached()
 	x.groups.Confirm = func(ledger.GroupID) error { return nil }
@@ -227,8 +234,8 @@ func TestRemovedWhileItWaitsForSpace(t *testing.T) {
 	x.fs.Heal()
 }
 
-// Replicas that have to write when they are opened wait for room on a full disk: one that starts again because its log disagrees with
-// a snapshot, and one of a new group. The bookie goes on.
+// Replicas that have to write when they are opened wait for room on a full disk: one that starts again because its log disagrees
+// with a snapshot, and one of a new group. The bookie goes on.
 func TestOpenedOnAFullDisk(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	c.create(7)
@@ -237,7 +244,9 @@ func TestOpenedOnAFullDisk(t *testing.T) {
 	if err := gs.Get(1).Snapshot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	full := x.fs.FailIf(func(op simdisk.Op) bool { return op.Kind == simdisk.OpWrite && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrNoSpace)
+	full := x.fs.FailIf(func(op simdisk.Op) bool {
+		return op.Kind == simdisk.OpWrite && strings.HasSuffix(op.Name, ".seg")
+	}, vfs.ErrNoSpace)
 	gs.Failed(1, fault.ErrLogDiverged)
 	<-full.Reached()
 	gs.Ensure(metadata.GroupInfo{ID: 99, Replicas: []string{"a"}})

@@ -35,7 +35,8 @@ func TestLocalStreamsEndWithTheBookie(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r, err := read.Recv(); err != nil || r.First != 1 || r.Count != 1 || !bytes.Equal(r.Entries, ledger.AppendEntry(nil, []byte("entry"))) {
+	if r, err := read.Recv(); err != nil || r.First != 1 || r.Count != 1 ||
+		!bytes.Equal(r.Entries, ledger.AppendEntry(nil, []byte("entry"))) {
 		t.Errorf("read %v, %v", r, err)
 	}
 	end, _ := read.Recv()

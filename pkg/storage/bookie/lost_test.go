@@ -60,7 +60,8 @@ func TestEntryIsLostEverywhere(t *testing.T) {
 			t.Fatalf("%s has read %.30q", id, got[0])
 		}
 		st := placement.GroupStatus(c.nodes[id].Status(), 1)
-		return strings.Contains(st.GetUnreadable(), "1 entries cannot be read, and no other replica has them: 7:5-5") && st.GetMissing() == 1
+		return strings.Contains(st.GetUnreadable(), "1 entries cannot be read, and no other replica has them: 7:5-5") &&
+			st.GetMissing() == 1
 	}
 	for _, id := range ids {
 		c.eventually(id+" says what is lost", func() bool { return lost(id) })
@@ -90,11 +91,14 @@ func TestEntryIsLostEverywhere(t *testing.T) {
 	}
 }
 
-// newClusterWithLoss returns a cluster in which all replicas have lost entry 5 of ledger 7, and know it, and the entries of ledger 8, which is
-// whole. Ledger 9 is empty.
+// newClusterWithLoss returns a cluster in which all replicas have lost entry 5 of ledger 7, and know it, and the entries of
+// ledger 8, which is whole. Ledger 9 is empty.
 func newClusterWithLoss(t *testing.T, whole int) (c *cluster, other []string) {
 	t.Helper()
-	c = newCluster(t, 3, func(o *Options) { patientElections(o); o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c = newCluster(t, 3, func(o *Options) {
+		patientElections(o)
+		o.TrailingLogBytes, o.RecentBytes = -1, 1
+	})
 	ids := []string{"a", "b", "c"}
 	c.create(7)
 	c.create(8)
@@ -120,8 +124,9 @@ func newClusterWithLoss(t *testing.T, whole int) (c *cluster, other []string) {
 	return c, other
 }
 
-// An entry is lost everywhere, and so is a bookie. Another one takes its place in the group, with all that there is: it would never
-// get its vote if it waited for that entry. The bookie that was lost may have it: it is let go when it is back and has been asked.
+// An entry is lost everywhere, and so is a bookie. Another one takes its place in the group, with all that there is: it would
+// never get its vote if it waited for that entry. The bookie that was lost may have it: it is let go when it is back and has been
+// asked.
 func TestGroupWithALostEntryMoves(t *testing.T) {
 	c, other := newClusterWithLoss(t, 2*placement.MaxLag)
 	gone, _ := c.follower()
@@ -145,8 +150,8 @@ func TestGroupWithALostEntryMoves(t *testing.T) {
 	c.eventually("it may forget", func() bool { return len(c.record(1).Former) == 0 })
 }
 
-// More is lost than is looked at once, at the beginning of the journal. The rest of what is lacking is fetched nevertheless: a bookie never
-// was ready, and what it had not fetched yet was nowhere else soon.
+// More is lost than is looked at once, at the beginning of the journal. The rest of what is lacking is fetched nevertheless: a
+// bookie never was ready, and what it had not fetched yet was nowhere else soon.
 func TestLossLargerThanOneBackfillRound(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.FillRuns, o.ScrubBytesPerSecond = -1, 1, 20, -1
@@ -172,20 +177,25 @@ func TestLossLargerThanOneBackfillRound(t *testing.T) {
 	lose(victim, 0, 59)
 	g := c.nodes[victim].groups.Get(1)
 	g.Backfiller.Signal()
-	c.eventually("it is known what is lost", func() bool { return strings.Contains(g.Backfiller.Unreadable(), "30 entries cannot be read") })
+	c.eventually("it is known what is lost", func() bool {
+		return strings.Contains(g.Backfiller.Unreadable(), "30 entries cannot be read")
+	})
 	got, res := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 30, Confirmed: 59})
 	if !slices.Equal(got, want[30:]) {
 		t.Errorf("%d entries of those that are not lost: %v", len(got), res)
 	}
 }
 
-// The only replica of a group is on its way out, and its disk reads nothing for a while. The one that takes its place is told that
-// nobody has the entries. They are not given up for it: it gets them when the disk reads again, and only then the other forgets them.
+// The only replica of a group is on its way out, and its disk reads nothing for a while. The one that takes its place is told
+// that nobody has the entries. They are not given up for it: it gets them when the disk reads again, and only then the other
+// forgets them.
 func TestDiskReadsNothingWhileItsReplicaMoves(t *testing.T) {
 	c, want := newSoleReplica(t)
 	c.restartFresh("a")
 	c.configure(func(o *Options) { o.LostAfter = time.Hour })
-	c.nodes["a"].fs.FailIf(func(op simdisk.Op) bool { return op.Kind == simdisk.OpRead && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrUnreadable)
+	c.nodes["a"].fs.FailIf(func(op simdisk.Op) bool {
+		return op.Kind == simdisk.OpRead && strings.HasSuffix(op.Name, ".seg")
+	}, vfs.ErrUnreadable)
 	c.join("b")
 	c.replaced(1, "a", "b")
 	c.eventually("b is told that they are lost", func() bool { return c.nodes["b"].Unreadable() != nil })
@@ -213,13 +223,16 @@ func TestGroupIsLost(t *testing.T) {
 	for range 2 {
 		c.start("a", nil)
 		c.eventually("it is known", func() bool { return c.nodes["a"].Unreadable() != nil })
-		if err := c.nodes["a"].Unreadable(); !errors.Is(err, ledger.ErrUnreadable) || !strings.Contains(err.Error(), "group 1 cannot be opened: there is no other replica") {
+		err := c.nodes["a"].Unreadable()
+		if !errors.Is(err, ledger.ErrUnreadable) ||
+			!strings.Contains(err.Error(), "group 1 cannot be opened: there is no other replica") {
 			t.Error(err)
 		}
 		if n := len(c.nodes["a"].groups.Unreadable()); n != 1 {
 			t.Errorf("%d groups", n)
 		}
-		if _, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 0, Confirmed: 39}); res.GetCode() != bookiepb.Code_NO_GROUP {
+		_, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 0, Confirmed: 39})
+		if res.GetCode() != bookiepb.Code_NO_GROUP {
 			t.Errorf("a read says %v", res)
 		}
 		c.want(c.executeAt("a", 1, ledger.Command{Op: ledger.OpCreate, Ledger: 10, Epoch: 1}), bookiepb.Code_NO_GROUP, -1)

@@ -53,7 +53,8 @@ func (s *member) behind() bool {
 
 // load reads the membership, and opens the replica if this bookie is a member.
 func (s *member) load(c *datadir.Cluster) (err error) {
-	if s.state, err = datadir.ReadMembership(s.deps.Opts.FS, s.deps.Opts.DataDir, c); err != nil || s.state.State == datadir.MemberLeft {
+	s.state, err = datadir.ReadMembership(s.deps.Opts.FS, s.deps.Opts.DataDir, c)
+	if err != nil || s.state.State == datadir.MemberLeft {
 		return err
 	}
 	if err = s.open(); s.state.State == datadir.MemberJoining && fault.BoltBusy(err) {
@@ -63,8 +64,8 @@ func (s *member) load(c *datadir.Cluster) (err error) {
 	return err
 }
 
-// open opens the replica. A joining member's replica starts empty if it is damaged, as by a power cut while its files were made. An intact
-// one is kept: it may have a vote before its state is saved as active.
+// open opens the replica. A joining member's replica starts empty if it is damaged, as by a power cut while its files were made.
+// An intact one is kept: it may have a vote before its state is saved as active.
 func (s *member) open() error {
 	d := s.deps
 	d.Joining = s.state.State == datadir.MemberJoining
@@ -239,7 +240,8 @@ func (s *member) close(ctx context.Context) error {
 // campaign, which only saves an election timeout.
 func (s *member) reconfigurer(g *metagroup.Group) *reconfigurer {
 	return &reconfigurer{
-		n: &g.Node, client: s.client, statusOf: s.statusOf, record: g.Record, follow: func(metadata.GroupInfo) {}, applied: g.Raft.AppliedIndex,
+		n: &g.Node, client: s.client, statusOf: s.statusOf, record: g.Record, follow: func(metadata.GroupInfo) {},
+		applied: g.Raft.AppliedIndex,
 		removed: func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, handOverTime)
 			defer cancel()

@@ -72,7 +72,9 @@ func (c *cluster) memberIDs(without ...string) []string {
 	var info metadata.GroupInfo
 	c.eventually(fmt.Sprintf("the metadata are without %v", without), func() bool {
 		info = c.record(ledger.MetadataGroup)
-		return len(info.Former) == 0 && !slices.ContainsFunc(info.Replicas, func(id string) bool { return slices.Contains(without, id) })
+		return len(info.Former) == 0 && !slices.ContainsFunc(info.Replicas, func(id string) bool {
+			return slices.Contains(without, id)
+		})
 	})
 	if got := sorted(c.nodes[c.leader(0)].meta().Servers()); !slices.Equal(got, sorted(info.Replicas)) {
 		c.t.Errorf("the record says %v, the voters are %v", info.Replicas, got)
@@ -176,7 +178,9 @@ func newcomer(t *testing.T, change func(*Options)) (*cluster, *testBookie) {
 	d := c.nodes["d"]
 	c.memberIDs()
 	// The metadata never say this, so it stays what it is.
-	it := metadata.Item{Key: metadata.GroupKey(0), Value: []byte(`{"id":0,"replicas":["a","b","d"],"former":["c"]}`), Version: 1 << 40}
+	it := metadata.Item{
+		Key: metadata.GroupKey(0), Value: []byte(`{"id":0,"replicas":["a","b","d"],"former":["c"]}`), Version: 1 << 40,
+	}
 	d.member.follow(map[string]metadata.Item{it.Key: it})
 	c.eventually("d runs a replica", func() bool { return d.meta() != nil })
 	return c, d
@@ -205,7 +209,8 @@ func TestNewcomerWithADamagedLogStarts(t *testing.T) {
 	}
 }
 
-// Another process has not let go yet of what a newcomer has, which may have a vote by now. It begins with that later, and not without it.
+// Another process has not let go yet of what a newcomer has, which may have a vote by now. It begins with that later, and not
+// without it.
 func TestNewcomerKeepsWhatItCannotOpenYet(t *testing.T) {
 	c, d := newcomer(t, nil)
 	c.stop("d")
@@ -242,7 +247,9 @@ func TestNewcomerAbstains(t *testing.T) {
 	header := storagetest.Header("c")
 	vote := &raft.RequestVoteRequest{RPCHeader: header, Term: 99, LastLogIndex: 5, LastLogTerm: 1}
 	for _, command := range []any{
-		vote, &raft.RequestPreVoteRequest{RPCHeader: header, Term: 99, LastLogIndex: 5, LastLogTerm: 1}, &raft.TimeoutNowRequest{RPCHeader: header},
+		vote, &raft.RequestPreVoteRequest{
+			RPCHeader: header, Term: 99, LastLogIndex: 5, LastLogTerm: 1,
+		}, &raft.TimeoutNowRequest{RPCHeader: header},
 	} {
 		if err := ask(command); err == nil || err.Error() != raftnode.ErrAbstains.Error() {
 			t.Errorf("%T: %v", command, err)
@@ -298,8 +305,8 @@ func TestChangeKeepsTheQuorum(t *testing.T) {
 	}
 }
 
-// The metadata move from the only member to another one. The first does not remove itself while there are two: should it lose the lead
-// before the other has heard of that, neither could ever be elected.
+// The metadata move from the only member to another one. The first does not remove itself while there are two: should it lose the
+// lead before the other has heard of that, neither could ever be elected.
 func TestOneOfTwoMembersDoesNotRemoveItself(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := prepareSim(t, rand.New(rand.NewPCG(1, 1)), 2, 1)
@@ -333,7 +340,8 @@ func newMember(t *testing.T) (*simdisk.Inject, string, *member) {
 	fs, dir := simdisk.NewInject(simdisk.NewMem()), t.TempDir()
 	bolt := filepath.Join(dir, metagroup.BoltFile)
 	s := &member{deps: metagroup.Deps{Opts: &Options{FS: fs, DataDir: "/data", MetadataDir: dir}}}
-	if err := errors.Join(fs.MkdirAll("/data"), os.WriteFile(bolt, []byte("a log"), 0o644), s.saveState(datadir.MemberActive, 1)); err != nil {
+	err := errors.Join(fs.MkdirAll("/data"), os.WriteFile(bolt, []byte("a log"), 0o644), s.saveState(datadir.MemberActive, 1))
+	if err != nil {
 		t.Fatal(err)
 	}
 	return fs, bolt, s
@@ -402,7 +410,8 @@ type unwritten struct{ raft.Future }
 
 func (unwritten) Error() error { return journal.ErrNoSpace }
 
-// The leader of the metadata cannot write a change of their members, because its disk is full. Its replica starts again, and not the bookie.
+// The leader of the metadata cannot write a change of their members, because its disk is full. Its replica starts again, and not
+// the bookie.
 func TestChangeOfMembersThatIsNotWritten(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.nodes[c.leader(ledger.MetadataGroup)]

@@ -33,8 +33,8 @@ const (
 
 var errNoMember = fmt.Errorf("%w: not a member of the metadata group", ledger.ErrNotLeader)
 
-// metadataService implements bookiepb.MetadataServer. Reads are linearizable: only the leader answers, after a quorum has confirmed it,
-// and it acknowledges a commit only once it has applied it.
+// metadataService implements bookiepb.MetadataServer. Reads are linearizable: only the leader answers, after a quorum has
+// confirmed it, and it acknowledges a commit only once it has applied it.
 type metadataService struct {
 	bookiepb.UnimplementedMetadataServer
 	meta    func() *metagroup.Group
@@ -89,7 +89,8 @@ func answerAll(state *metagroup.FSM, queries []*bookiepb.Query) []*bookiepb.Answ
 	for i, q := range queries {
 		a := &bookiepb.Answer{}
 		var items []metadata.Item
-		switch answers[i] = a; {
+		answers[i] = a
+		switch {
 		case size > queriesSize:
 			a.TooLarge = true
 		case q.GetPrefix():
@@ -145,7 +146,9 @@ func (s *metadataService) Commit(ctx context.Context, req *bookiepb.CommitReques
 	if err != nil {
 		return &bookiepb.CommitResponse{Result: fault.Failure(err, g.LeaderHint()), Failed: -1}, nil
 	}
-	resp := &bookiepb.CommitResponse{Result: fault.OKResult(), Versions: out.Versions, Revision: out.Revision, Failed: int32(out.Failed)}
+	resp := &bookiepb.CommitResponse{
+		Result: fault.OKResult(), Versions: out.Versions, Revision: out.Revision, Failed: int32(out.Failed),
+	}
 	if out.Err != nil {
 		resp.Result = fault.Failure(out.Err, "")
 	}
@@ -199,7 +202,9 @@ func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerSt
 		events, revision, ended := w.Take()
 		switch {
 		case ended && g.IsReady():
-			return stream.Send(&bookiepb.WatchResponse{Result: fault.Failure(fmt.Errorf("%w: the watch fell behind", ledger.ErrOverloaded), "")})
+			return stream.Send(&bookiepb.WatchResponse{
+				Result: fault.Failure(fmt.Errorf("%w: the watch fell behind", ledger.ErrOverloaded), ""),
+			})
 		case ended:
 			return stream.Send(&bookiepb.WatchResponse{Result: fault.Failure(ledger.ErrNotLeader, g.LeaderHint())})
 		}
@@ -223,7 +228,9 @@ func sendState(stream grpc.ServerStreamingServer[bookiepb.WatchResponse], state 
 	}
 }
 
-func sendEvents(stream grpc.ServerStreamingServer[bookiepb.WatchResponse], items []metadata.Item, revision uint64, synced bool) error {
+func sendEvents(
+	stream grpc.ServerStreamingServer[bookiepb.WatchResponse], items []metadata.Item, revision uint64, synced bool,
+) error {
 	for len(items) > 0 {
 		out := &bookiepb.WatchResponse{Revision: revision, Synced: synced}
 		for size := 0; len(items) > 0 && size < watchPage; items = items[1:] {

@@ -65,14 +65,16 @@ func testMetadataService(t *testing.T, c *cluster) {
 	if r := c.commit(metadata.Txn{}.Then(metadata.Add("/t/n", 5))); r.Versions[0] != 5 {
 		t.Errorf("counter: %v", r)
 	}
-	if r, err := c.metadata(lead).Commit(ctx, &bookiepb.CommitRequest{Txn: []byte("junk")}); err != nil || r.Result.Code != bookiepb.Code_BAD_REQUEST {
+	if r, err := c.metadata(lead).Commit(ctx, &bookiepb.CommitRequest{Txn: []byte("junk")}); err != nil ||
+		r.Result.Code != bookiepb.Code_BAD_REQUEST {
 		t.Errorf("junk: %v %v", r, err)
 	}
 	got, err := c.metadata(lead).Get(ctx, &bookiepb.GetRequest{Key: "/t/a"})
 	if err != nil || string(got.Item.GetValue()) != "1" || got.Item.Version != first.Versions[0] {
 		t.Errorf("get: %v %v", got, err)
 	}
-	if got, err := c.metadata(lead).Get(ctx, &bookiepb.GetRequest{Key: "/t/none"}); err != nil || got.Item.GetVersion() != 0 || got.Result.Code != bookiepb.Code_OK {
+	if got, err := c.metadata(lead).Get(ctx, &bookiepb.GetRequest{Key: "/t/none"}); err != nil || got.Item.GetVersion() != 0 ||
+		got.Result.Code != bookiepb.Code_OK {
 		t.Errorf("get of nothing: %v %v", got, err)
 	}
 	list, err := c.metadata(lead).List(ctx, &bookiepb.ListRequest{Prefix: "/t/", Limit: 1})
@@ -91,7 +93,8 @@ func testMetadataService(t *testing.T, c *cluster) {
 			r, err := c.metadata(id).Get(ctx, &bookiepb.GetRequest{Key: "/t/a"})
 			return err == nil && r.Result.Code == bookiepb.Code_NOT_LEADER && r.Result.Leader == c.nodes[lead].addr
 		})
-		if r, err := c.metadata(id).Commit(ctx, &bookiepb.CommitRequest{Txn: (&metadata.Txn{}).Encode()}); err != nil || r.Result.Code != bookiepb.Code_NOT_LEADER {
+		if r, err := c.metadata(id).Commit(ctx, &bookiepb.CommitRequest{Txn: (&metadata.Txn{}).Encode()}); err != nil ||
+			r.Result.Code != bookiepb.Code_NOT_LEADER {
 			t.Errorf("commit at a follower: %v %v", r, err)
 		}
 	}
@@ -193,8 +196,8 @@ func TestMetadataMemberCatchesUpBySnapshot(t *testing.T) {
 	})
 }
 
-// Far more commits come than can be carried out, and who asked gives up. Those that raft has not taken yet are not done: it would have
-// no time for those that somebody waits for.
+// Far more commits come than can be carried out, and who asked gives up. Those that raft has not taken yet are not done: it would
+// have no time for those that somebody waits for.
 func TestCommitsThatNobodyWaitsFor(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.QueueTimeout = storagetest.Patience })
 	g := c.nodes["a"].meta()

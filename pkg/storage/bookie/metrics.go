@@ -25,11 +25,16 @@ func observeState(b *Bookie) (metric.Registration, error) {
 	free := gauge("geminga.bookie.disk.free", "By", "free space of the file system that holds a directory")
 	minFree := gauge("geminga.bookie.disk.min.free", "By", "free space below which the bookie takes no entries")
 	reserve := gauge("geminga.bookie.disk.reserve", "By", "space held back for a full disk; 0 while it is given up")
-	readOnly := gauge("geminga.bookie.read.only", "", "1 while the bookie takes no entries, because of its disk or an operator's order")
-	leaderless := gauge("geminga.bookie.leaderless.groups", "{group}", "groups whose replica here knows no leader, the metadata group included")
-	lag := gauge("geminga.bookie.follower.lag", "{record}", "log records that a follower lacks, in the groups that this bookie leads")
-	silent := gauge("geminga.bookie.silent.followers", "{replica}", "followers that do not answer, in the groups that this bookie leads")
-	missing := gauge("geminga.bookie.backfill.missing", "{record}", "log records whose entries are still to be fetched from other replicas")
+	readOnly := gauge("geminga.bookie.read.only",
+		"", "1 while the bookie takes no entries, because of its disk or an operator's order")
+	leaderless := gauge("geminga.bookie.leaderless.groups", "{group}",
+		"groups whose replica here knows no leader, the metadata group included")
+	lag := gauge("geminga.bookie.follower.lag", "{record}",
+		"log records that a follower lacks, in the groups that this bookie leads")
+	silent := gauge("geminga.bookie.silent.followers", "{replica}",
+		"followers that do not answer, in the groups that this bookie leads")
+	missing := gauge("geminga.bookie.backfill.missing", "{record}",
+		"log records whose entries are still to be fetched from other replicas")
 	elections := keep(meter.Int64ObservableCounter("geminga.bookie.elections", metric.WithUnit("{election}"),
 		metric.WithDescription("elections that this bookie has won, in ledger groups and the metadata group")))
 	// A sum, not a gauge: it has no attribute, and the bookies of a standalone add up.

@@ -42,7 +42,8 @@ func TestOfflineMatchesTheRunningBookie(t *testing.T) {
 	c.create(7)
 	const n = 40
 	for i := range n {
-		c.want(c.execute(1, command(storagetest.Append(7, 1, ledger.EntryID(2*i), fmt.Sprintf("entry %d", 2*i), fmt.Sprintf("entry %d", 2*i+1)))), bookiepb.Code_OK, int64(2*i+1))
+		c.want(c.execute(1, command(storagetest.Append(7, 1, ledger.EntryID(2*i), fmt.Sprintf("entry %d", 2*i),
+			fmt.Sprintf("entry %d", 2*i+1)))), bookiepb.Code_OK, int64(2*i+1))
 	}
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpClose, Ledger: 7, Epoch: 1, Last: 2*n - 2}), bookiepb.Code_OK, 2*n-2)
 	want := map[string]ledger.State{}
@@ -77,7 +78,8 @@ func TestOfflineMatchesTheRunningBookie(t *testing.T) {
 		if err != nil || next != 2*n-1 {
 			t.Errorf("%s: dumped up to %d: %v", id, next, err)
 		}
-		if r, err := d.Verify(t.Context()); err != nil || !r.Clean || r.Entries < 2*n || r.Entries > 2*(n+c.retries) || r.Metadata == 0 {
+		if r, err := d.Verify(t.Context()); err != nil || !r.Clean || r.Entries < 2*n ||
+			r.Entries > 2*(n+c.retries) || r.Metadata == 0 {
 			t.Errorf("%s: %+v, %v", id, r, err)
 		}
 		if _, err := d.Dump(t.Context(), offline.DumpRange{Ledger: 8, Last: 1}, nil); !errors.Is(err, ledger.ErrNoLedger) {
@@ -134,7 +136,8 @@ func TestOfflineVerifiesSnapshots(t *testing.T) {
 		if e.Entry != next || !whole && (e.Entry >= 8 || !errors.Is(e.Err, ledger.ErrUnreadable)) {
 			t.Errorf("a block is damaged: %+v, want entry %d", e, next)
 		}
-		if next++; !whole {
+		next++
+		if !whole {
 			lost++
 		}
 		return nil
@@ -169,7 +172,8 @@ func TestOfflineMissesAllOfAGroup(t *testing.T) {
 		d := c.offline(t, "a")
 		r, err := d.Verify(t.Context())
 		_, groups, err2 := d.Ledgers(t.Context())
-		if err := errors.Join(err, err2, d.Close()); err != nil || r.Clean == lost || len(groups) != 1 || (groups[0].Err != nil) != lost {
+		if err := errors.Join(err, err2, d.Close()); err != nil || r.Clean == lost || len(groups) != 1 ||
+			(groups[0].Err != nil) != lost {
 			t.Errorf("lost %t: %+v, %+v, %v", lost, r, groups, err)
 		}
 	}
@@ -214,8 +218,8 @@ func TestOfflineMissesSegments(t *testing.T) {
 	}
 }
 
-// Damage in what was deleted since is no reason to look for help: nothing needs it, and the journal holds it until its segment goes. In
-// a ledger that is there, it is one, also where it hides whose record it hit.
+// Damage in what was deleted since is no reason to look for help: nothing needs it, and the journal holds it until its segment
+// goes. In a ledger that is there, it is one, also where it hides whose record it hit.
 func TestOfflineDamageInWhatWasDeleted(t *testing.T) {
 	c, want := newSoleReplica(t)
 	b := c.nodes["a"]

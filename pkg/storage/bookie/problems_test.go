@@ -28,7 +28,10 @@ func watch(t *testing.T, test func(*testing.T, watched)) {
 		w := watched{sim: prepareSim(t, rand.New(rand.NewPCG(1, 1)), 3, 3), reader: metric.NewManualReader()}
 		defer w.stopAll()
 		provider, small := metric.NewMeterProvider(metric.WithReader(w.reader)), w.change
-		w.change = func(o *Options) { small(o); o.MeterProvider = provider }
+		w.change = func(o *Options) {
+			small(o)
+			o.MeterProvider = provider
+		}
 		w.said.level = slog.LevelInfo
 		for _, id := range w.ids {
 			w.begin(id)
@@ -75,7 +78,10 @@ func (w watched) loggedOnce(texts ...string) {
 
 func (w watched) create() (ref ledger.Ref, _ error) {
 	done := make(chan error)
-	w.broker.Create(1, 0, func(r ledger.Ref, err error) { ref = r; done <- err })
+	w.broker.Create(1, 0, func(r ledger.Ref, err error) {
+		ref = r
+		done <- err
+	})
 	err := <-done
 	return ref, err
 }
@@ -87,7 +93,8 @@ func TestFullDisksAreNamed(t *testing.T) {
 		w.becomes(1, "bookie.read.only", "bookie=a,reason=disk")
 		w.becomes(1, "bookieclient.bookies", "state=read_only")
 		w.names(w.nodes["a"].DiskFull(), "bookie a", "/data has 0 MiB free")
-		if size, free := w.sum("bookie.disk.size", "bookie=a,dir=journal"), w.sum("bookie.disk.free", "bookie=a,dir=journal"); free == 0 || free > 512<<10 || size <= free {
+		size, free := w.sum("bookie.disk.size", "bookie=a,dir=journal"), w.sum("bookie.disk.free", "bookie=a,dir=journal")
+		if free == 0 || free > 512<<10 || size <= free {
 			t.Errorf("%d of %d bytes are free", free, size)
 		}
 		_, err := w.create()
@@ -149,7 +156,8 @@ func TestSilentBookiesAreNamed(t *testing.T) {
 		if won := w.sum("bookie.elections", "") - elections; won < 4 {
 			t.Errorf("%d elections gave four groups a leader", won)
 		}
-		w.loggedOnce(`on their disks" bookie=a group=metadata`, `has a leader again" bookie=a group=metadata`, "no ledger can be created")
+		w.loggedOnce(`on their disks" bookie=a group=metadata`, `has a leader again" bookie=a group=metadata`,
+			"no ledger can be created")
 	})
 }
 
@@ -160,7 +168,8 @@ func TestRollingRestartIsNoOutage(t *testing.T) {
 			w.end(id)
 			w.becomes(0, "bookie.disk.min.free", "bookie="+id)
 			for i := range 40 {
-				if time.Sleep(100 * time.Millisecond); i == 20 {
+				time.Sleep(100 * time.Millisecond)
+				if i == 20 {
 					w.begin(id)
 				}
 				if err := w.broker.CanCreate(); err != nil {

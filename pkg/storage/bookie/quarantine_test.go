@@ -19,22 +19,28 @@ func (c *cluster) storeWrongEntry(id string, l ledger.ID, entry ledger.EntryID, 
 	if n := ledger.FramedLen(len(wrong)); n != int(run.Length) {
 		c.t.Fatal(n, run.Length)
 	}
-	err := g.Store.Group.Keep([]journal.RecordCopy{{Index: run.Index, Term: 1, Pieces: []journal.Piece{run.Piece()}, Data: ledger.AppendEntry(nil, wrong)}})
+	err := g.Store.Group.Keep([]journal.RecordCopy{
+		{Index: run.Index, Term: 1, Pieces: []journal.Piece{run.Piece()}, Data: ledger.AppendEntry(nil, wrong)},
+	})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if got, _ := c.read(id, &bookiepb.ReadRequest{Group: 1, Ledger: uint64(l), First: int64(entry), Confirmed: int64(entry)}); len(got) != 1 || got[0] != string(wrong) {
+	got, _ := c.read(id, &bookiepb.ReadRequest{Group: 1, Ledger: uint64(l), First: int64(entry), Confirmed: int64(entry)})
+	if len(got) != 1 || got[0] != string(wrong) {
 		c.t.Fatal("the entry is not spoilt")
 	}
 }
 
-// A replica has entries that the group has not agreed on, knows it, and is stopped before it has others. It does not hand them out
-// when it is started again.
+// A replica has entries that the group has not agreed on, knows it, and is stopped before it has others. It does not hand them
+// out when it is started again.
 func TestQuarantineSurvivesARestart(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, -1 })
 	victim, want := c.compactedFollower(20)
 	fast := c.change
-	c.change = func(o *Options) { fast(o); o.BackfillBytesPerSecond = 1 } // one record, then a long pause
+	c.change = func(o *Options) {
+		fast(o)
+		o.BackfillBytesPerSecond = 1
+	} // one record, then a long pause
 	c.restartFresh(victim)
 	c.awaitComplete(victim)
 	c.storeWrongEntry(victim, 7, 15, want[15])
@@ -74,8 +80,8 @@ func TestQuarantineSurvivesAnEarlyScrub(t *testing.T) {
 	}
 }
 
-// A replica whose state is not that of the majority is stopped before it has that. When it is started again it does not go on with
-// the wrong one: that has proofs that entries do not exist.
+// A replica whose state is not that of the majority is stopped before it has that. When it is started again it does not go on
+// with the wrong one: that has proofs that entries do not exist.
 func TestDivergedStateIsNotUsedAfterARestart(t *testing.T) {
 	c := newCluster(t, 3, shortLogs)
 	c.create(7)
@@ -117,8 +123,8 @@ func TestWrongReplicaOfAGroupWithALostEntry(t *testing.T) {
 	c.serves(victim, 8, other)
 }
 
-// Two replicas have the same entry that the group has not agreed on, and one of them leads. The other is given it again when it asks
-// for the right one, and then asks the third.
+// Two replicas have the same entry that the group has not agreed on, and one of them leads. The other is given it again when it
+// asks for the right one, and then asks the third.
 func TestWrongEntryOfTheLeaderIsFetchedElsewhere(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, -1

@@ -46,7 +46,9 @@ func TestReadOfManyRunsReadsRecordsOnce(t *testing.T) {
 	}
 	c.restartFresh("a") // what is in memory is gone
 	c.leader(1)
-	for _, part := range []struct{ first, entries, reads int64 }{{0, 2 * commands, 8}, {33, 60, 8}, {5, 1, 4}, {2*commands - 1, 1, 4}} {
+	for _, part := range []struct{ first, entries, reads int64 }{
+		{0, 2 * commands, 8}, {33, 60, 8}, {5, 1, 4}, {2*commands - 1, 1, 4},
+	} {
 		before := c.nodes["a"].fs.Count(simdisk.OpRead)
 		got, res := c.read("a", &bookiepb.ReadRequest{
 			Group: 1, Ledger: 7, First: part.first, Confirmed: 2*commands - 1, MaxEntries: uint32(part.entries),

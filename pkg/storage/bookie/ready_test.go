@@ -37,8 +37,8 @@ func TestReadyIsCaughtUp(t *testing.T) {
 	c.ready(victim)
 }
 
-// Whoever restarts one bookie after the other takes away most of the metadata's members that are up to date, if one is ready that is not.
-// Where nobody leads them, because the others are down, nobody waits: they may be started only when this one is ready.
+// Whoever restarts one bookie after the other takes away most of the metadata's members that are up to date, if one is ready that
+// is not. Where nobody leads them, because the others are down, nobody waits: they may be started only when this one is ready.
 func TestReadyHasTheMetadata(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader(ledger.MetadataGroup)

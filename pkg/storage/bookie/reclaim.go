@@ -73,7 +73,8 @@ func (r *reclaimer) runOnce(ctx context.Context, diskFull bool) error {
 	r.Metrics.ReclaimedSegments.Add(done.Segments)
 	r.Metrics.CopiedBytes.Add(int(done.Copied))
 	if done.Segments > 0 {
-		r.Log.Info("reclaimed disk space", "segments", done.Segments, "copied", done.Copied, "records", done.Released, "took", time.Since(began))
+		r.Log.Info("reclaimed disk space", "segments", done.Segments, "copied", done.Copied, "records", done.Released,
+			"took", time.Since(began))
 	}
 	return errors.Join(append(errs, err)...)
 }

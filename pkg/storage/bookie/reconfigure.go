@@ -90,7 +90,8 @@ func (s *reconfigurer) settle(ctx context.Context, info metadata.GroupInfo, vers
 		return err
 	}
 	s.follow(next)
-	s.n.Log.Info("finished changing a group's replicas", "group", raftnode.GroupName(s.n.ID), "replicas", next.Replicas, "were", info.Former)
+	s.n.Log.Info("finished changing a group's replicas", "group", raftnode.GroupName(s.n.ID), "replicas",
+		next.Replicas, "were", info.Former)
 	return nil
 }
 
@@ -273,7 +274,8 @@ func (s *reconfigurer) caughtUp(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	if g.GetApplied()+placement.MaxLag < applied || g.GetApplied() == 0 && applied > 0 { // an empty replica lags even behind a short log
+	// an empty replica lags even behind a short log
+	if g.GetApplied()+placement.MaxLag < applied || g.GetApplied() == 0 && applied > 0 {
 		return fmt.Errorf("%w: bookie %s has applied %d of %d", errNotYet, id, g.GetApplied(), applied)
 	}
 	// Entries that the leader lacks too may be lost, and must not block a promotion.

@@ -90,14 +90,16 @@ func (r *registration) followMode(items map[string]metadata.Item) {
 // only itself in --members. Only an operator can tell which side to stop.
 func (r *registration) checkDuplicateCluster(ctx context.Context, conns *peers.Conns, other Member) {
 	if r.registered.Load() && r.unknownTo(ctx, conns, other) {
-		r.log.Error("there are two clusters of the same id, and brokers may write to either: the metadata of another bookie do not know "+
-			"this one. One of the two bookies was prepared by init with --members that name none of the other's cluster. Stop that one "+
-			"at once, and prepare an empty directory, under a new id, with the --members of the cluster that it is to be in",
+		r.log.Error(
+			"there are two clusters of the same id, and brokers may write to either: the metadata of another bookie do not know "+
+				"this one. One of the two bookies was prepared by init with --members that name none of the other's cluster. Stop that one "+
+				"at once, and prepare an empty directory, under a new id, with the --members of the cluster that it is to be in",
 			"cluster", r.self.ClusterID, "other", other.ID, "address", other.Address)
 	}
 }
 
-// unknownTo reports whether another bookie's metadata lacks this bookie. Registrations are never deleted, so that metadata is not ours.
+// unknownTo reports whether another bookie's metadata lacks this bookie. Registrations are never deleted, so that metadata is not
+// ours.
 func (r *registration) unknownTo(ctx context.Context, conns *peers.Conns, other Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, peers.MetaTimeout)
 	defer cancel()

@@ -18,8 +18,8 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// newSoleReplica returns the only replica of a group, with an index in a layer that both snapshots name. Each record of the journal holds
-// three ledgers; 8 is fenced and closed before its end, 9 is deleted.
+// newSoleReplica returns the only replica of a group, with an index in a layer that both snapshots name. Each record of the
+// journal holds three ledgers; 8 is fenced and closed before its end, 9 is deleted.
 func newSoleReplica(t *testing.T) (c *cluster, want map[ledger.ID][]string) {
 	c = newCluster(t, 1, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.Journal.SegmentSize = -1, 1, 64<<10
@@ -76,7 +76,8 @@ func TestIndexIsRebuiltFromTheJournal(t *testing.T) {
 				harm(c)
 				c.startReady("a")
 				for id := range want {
-					if want[id] = append(want[id], "more"); id == 7 {
+					want[id] = append(want[id], "more")
+					if id == 7 {
 						c.want(c.execute(1, command(storagetest.Append(7, 1, 40, "more"))), bookiepb.Code_OK, 40)
 					} else {
 						want[id] = want[id][:31]
@@ -97,8 +98,8 @@ func TestIndexIsRebuiltFromTheJournal(t *testing.T) {
 	}
 }
 
-// An index that was made anew may name an append that was refused because it came too early, and so an entry that lies before those
-// that it follows. The scrubber does not take its ledger for another than the group has agreed on.
+// An index that was made anew may name an append that was refused because it came too early, and so an entry that lies before
+// those that it follows. The scrubber does not take its ledger for another than the group has agreed on.
 func TestRebuiltIndexIsScrubbed(t *testing.T) {
 	c, want := newSoleReplica(t)
 	c.stop("a")
@@ -285,7 +286,9 @@ func TestIndexThatCannotBeRebuilt(t *testing.T) {
 	for range 2 {
 		c.startReady("a")
 		c.eventually("it is known", func() bool { return c.nodes["a"].Unreadable() != nil })
-		if err := c.nodes["a"].Unreadable(); !errors.Is(err, ledger.ErrUnreadable) || !strings.Contains(err.Error(), "2 entries cannot be read, and no other replica has them: 7:5-5, 8:5-5") {
+		err := c.nodes["a"].Unreadable()
+		if !errors.Is(err, ledger.ErrUnreadable) ||
+			!strings.Contains(err.Error(), "2 entries cannot be read, and no other replica has them: 7:5-5, 8:5-5") {
 			t.Error(err)
 		}
 		_, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 5, Confirmed: int64(len(want[7]) - 1)})
@@ -324,8 +327,8 @@ func TestLostPlacesGoWithTheirLedgers(t *testing.T) {
 	c.eventually("nothing is lost any more", func() bool { return c.nodes["a"].Unreadable() == nil })
 }
 
-// The only replica of a group has lost an entry, and its place in the index. That is why its bookie is to go: another one takes all else
-// over.
+// The only replica of a group has lost an entry, and its place in the index. That is why its bookie is to go: another one takes
+// all else over.
 func TestGroupWithAnUnindexedEntryMoves(t *testing.T) {
 	c, want := newSoleReplicaWithLoss(t)
 	c.join("b")

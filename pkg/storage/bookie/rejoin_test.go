@@ -20,10 +20,10 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// A bookie has begun a group alone, has left it since, and is placed there again. It gets the first entries, by which it is the only
-// one that votes, and then hears of no leader, also when it starts again: it must not lead, or it would acknowledge what nobody else
-// ever gets. That leader had just started again, and did not know at first what is committed; and one
-// that has left the group, and does not know that, has said what was committed in its time.
+// A bookie has begun a group alone, has left it since, and is placed there again. It gets the first entries, by which it is the
+// only one that votes, and then hears of no leader, also when it starts again: it must not lead, or it would acknowledge what
+// nobody else ever gets. That leader had just started again, and did not know at first what is committed; and one that has left
+// the group, and does not know that, has said what was committed in its time.
 func TestFormerSoleVoterDoesNotElectItself(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := prepareSim(t, rand.New(rand.NewPCG(1, 1)), 5, 1)
@@ -48,14 +48,18 @@ func TestFormerSoleVoterDoesNotElectItself(t *testing.T) {
 		from := s.nodes[lead].groups.Get(m.id)
 		service := &raftnode.Service{Links: a.links, Find: a.transport, Opts: a.opts.Raft}
 		serve := func(call *raft.AppendEntriesRequest) error {
-			req := &bookiepb.RaftRequest{Group: uint32(m.id), ClusterId: "test", Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: raftnode.AppendToPB(call)}}
+			req := &bookiepb.RaftRequest{
+				Group: uint32(m.id), ClusterId: "test", Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: raftnode.AppendToPB(call)},
+			}
 			_, err := service.Serve(t.Context(), req)
 			return err
 		}
 		members := a.groups.Get(m.id).Info().Members()
 		left := m.ids[slices.IndexFunc(m.ids, func(id string) bool { return !slices.Contains(members, id) })]
 		header := storagetest.Header(left)
-		if err := serve(&raft.AppendEntriesRequest{RPCHeader: header, Term: 1, LeaderCommitIndex: 1}); !errors.Is(err, raftnode.ErrLeft) {
+		if err := serve(&raft.AppendEntriesRequest{
+			RPCHeader: header, Term: 1, LeaderCommitIndex: 1,
+		}); !errors.Is(err, raftnode.ErrLeft) {
 			t.Fatalf("who has left is answered: %v", err)
 		}
 		for _, committed := range []uint64{0, from.Raft.CommitIndex()} {
@@ -134,7 +138,9 @@ func (m *moved) order(out, in string) {
 
 func (m *moved) settled() {
 	m.t.Helper()
-	m.soon("the move is over", func() string { return fmt.Sprint(m.record(m.id)) }, func() bool { return len(m.record(m.id).Former) == 0 })
+	m.soon("the move is over", func() string {
+		return fmt.Sprint(m.record(m.id))
+	}, func() bool { return len(m.record(m.id).Former) == 0 })
 }
 
 // move is order, and the end of it.
@@ -147,7 +153,9 @@ func (m *moved) move(out, in string) {
 func (m *moved) forgotten(id string) {
 	m.t.Helper()
 	b := m.nodes[id]
-	m.soon("it has forgotten the group", func() string { return "" }, func() bool { return !b.groups.Has(m.id) && !grouplog.HasData(b.journal.Group(uint32(m.id))) })
+	m.soon("it has forgotten the group", func() string { return "" }, func() bool {
+		return !b.groups.Has(m.id) && !grouplog.HasData(b.journal.Group(uint32(m.id)))
+	})
 }
 
 // electNobody fails if one of two bookies leads within some time, though the group has another leader.

@@ -145,8 +145,8 @@ func TestRepairedByANewcomer(t *testing.T) {
 	c.holds(victim, 1, 7, 5)
 }
 
-// The disks of two of three replicas did not read what a third one asked for, as when they are on the same storage. They waited for each
-// other, to get a snapshot of their leader: the group had none before one of them was started again.
+// The disks of two of three replicas did not read what a third one asked for, as when they are on the same storage. They waited
+// for each other, to get a snapshot of their leader: the group had none before one of them was started again.
 func TestMostDisksReadNothingForAWhile(t *testing.T) {
 	c := newCluster(t, 3, patientElections)
 	c.create(7)
@@ -196,7 +196,8 @@ func TestSnapshotsAreNotReadASecondTime(t *testing.T) {
 		if op.Kind == simdisk.OpOpen && strings.HasSuffix(op.Name, groupstate.FileSuffix) {
 			opens++
 		}
-		return op.Kind == simdisk.OpOpen && strings.HasSuffix(op.Name, groupstate.FileSuffix) && opens > groupstate.SnapshotKept && opens <= 2*groupstate.SnapshotKept
+		return op.Kind == simdisk.OpOpen && strings.HasSuffix(op.Name, groupstate.FileSuffix) && opens > groupstate.SnapshotKept &&
+			opens <= 2*groupstate.SnapshotKept
 	}, vfs.ErrUnreadable)
 	c.start(victim, nil)
 	c.serves(victim, 7, want)
@@ -205,8 +206,8 @@ func TestSnapshotsAreNotReadASecondTime(t *testing.T) {
 	}
 }
 
-// The power goes in the midst of a repair of a replica whose journal could not say what it had lost: its term is forgotten, and no
-// other is written yet. It must not begin in one in which it may have voted.
+// The power goes in the midst of a repair of a replica whose journal could not say what it had lost: its term is forgotten, and
+// no other is written yet. It must not begin in one in which it may have voted.
 func TestRepairThatForgotItsTerm(t *testing.T) {
 	c, victim, want := compacted(t, true)
 	term := c.nodes[c.leader(1)].groups.Get(1).Raft.CurrentTerm()
@@ -222,8 +223,8 @@ func TestRepairThatForgotItsTerm(t *testing.T) {
 	}
 }
 
-// Two of five bookies have lost what their journals ended with, as after a loss of power. The three others are a majority, and know all
-// that the two need.
+// Two of five bookies have lost what their journals ended with, as after a loss of power. The three others are a majority, and
+// know all that the two need.
 func TestTwoOfFiveForget(t *testing.T) {
 	c := newCluster(t, 5, func(o *Options) { o.ReplicationFactor = 5 })
 	c.create(7)
@@ -249,7 +250,8 @@ func (c *cluster) fetchSnapshot(id, leader string, least uint64) raft.SnapshotMe
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	got, err := (&mend.Rebuild{Links: third.links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(c.t.Context(), leader, least, snaps)
+	got, err := (&mend.Rebuild{Links: third.links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(c.t.Context(),
+		leader, least, snaps)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -26,7 +26,8 @@ import (
 // patientElections keeps the leaders where they are on a machine that has other things to do. With one of three away, a single
 // late answer of another makes a leader step down.
 func patientElections(o *Options) {
-	o.Raft.PreferredTimeout, o.Raft.FollowerTimeout, o.Raft.MetadataTimeout = 1500*time.Millisecond, 2500*time.Millisecond, 2*time.Second
+	o.Raft.PreferredTimeout, o.Raft.FollowerTimeout, o.Raft.MetadataTimeout = 1500*time.Millisecond,
+		2500*time.Millisecond, 2*time.Second
 }
 
 // record reads a group's record.
@@ -168,7 +169,8 @@ func TestFullNewcomerIsReplaced(t *testing.T) {
 	c.eventually("d has forgotten it", func() bool { return !grouplog.HasData(c.nodes["d"].journal.Group(1)) })
 }
 
-// A newcomer that has nothing yet gets no vote, however little there is: should it never get that, the group could commit nothing.
+// A newcomer that has nothing yet gets no vote, however little there is: should it never get that, the group could commit
+// nothing.
 func TestEmptyNewcomerGetsNoVote(t *testing.T) {
 	c := newCluster(t, 1, noTrailingLog)
 	c.fill(1, 7, 5)
@@ -214,8 +216,8 @@ func TestMoveIsSettledUnderLoad(t *testing.T) {
 	}
 }
 
-// A leader whose disk is full cannot write that a replica is removed. It must not go by that: what it changes next would be two votes at
-// once, and the group might have two majorities.
+// A leader whose disk is full cannot write that a replica is removed. It must not go by that: what it changes next would be two
+// votes at once, and the group might have two majorities.
 func TestChangeThatIsNotWritten(t *testing.T) {
 	c := newCluster(t, 3, patientElections)
 	c.fill(1, 7, 1)
@@ -232,7 +234,10 @@ func TestChangeThatIsNotWritten(t *testing.T) {
 	if votes := g.Voters(); g.Health.OK() && len(votes) != 3 {
 		t.Errorf("it goes by the votes of %v", votes)
 	}
-	c.eventually("it runs again", func() bool { now := lead.groups.Get(1); return now != nil && now.Health.OK() })
+	c.eventually("it runs again", func() bool {
+		now := lead.groups.Get(1)
+		return now != nil && now.Health.OK()
+	})
 	c.want(c.execute(1, command(storagetest.Append(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
 	if votes := lead.groups.Get(1).Voters(); len(votes) != 3 {
 		t.Errorf("it has the votes of %v", votes)

@@ -15,7 +15,8 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// hideBatch turns a bit in the header of the batch that begins with a record of a group's log: nothing tells any more what was in it.
+// hideBatch turns a bit in the header of the batch that begins with a record of a group's log: nothing tells any more what was in
+// it.
 func (c *cluster) hideBatch(t *testing.T, id string, group uint32, index uint64) {
 	t.Helper()
 	d := c.offline(t, id)
@@ -45,12 +46,14 @@ func (c *cluster) killed(id string) {
 // acceptLoss runs the command on a bookie that is stopped.
 func (c *cluster) acceptLoss(id string, group ledger.GroupID) (*offline.Salvage, error) {
 	b := c.nodes[id]
-	return offline.AcceptLoss(c.t.Context(), offline.Options{DataDir: b.data, MetadataDir: filepath.Join(c.dir, b.id), FS: b.disk}, group)
+	return offline.AcceptLoss(c.t.Context(), offline.Options{
+		DataDir: b.data, MetadataDir: filepath.Join(c.dir, b.id), FS: b.disk,
+	}, group)
 }
 
-// The only replica of a group loses records of its log, and nobody knows which, so it does not start any more; another group of the
-// bookie does. When the operator accepts the loss it starts, with all that the lost records do not concern, and takes entries. It had to be
-// deleted, with all other groups.
+// The only replica of a group loses records of its log, and nobody knows which, so it does not start any more; another group of
+// the bookie does. When the operator accepts the loss it starts, with all that the lost records do not concern, and takes
+// entries. It had to be deleted, with all other groups.
 func TestLossIsAccepted(t *testing.T) {
 	t.Parallel()
 	for _, starts := range []int{0, 2} { // of the damaged bookie, before anybody acts
@@ -98,7 +101,8 @@ func TestLossIsAccepted(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, want := fmt.Sprint(s.Records, s.Ledgers, s.Entries), fmt.Sprintf("[{%d %d} {%d %d}] [{7 43 47} {8 44 44} {9 4 4}] []", created, created, lost, lost); got != want {
+			if got, want := fmt.Sprint(s.Records, s.Ledgers, s.Entries), fmt.Sprintf("[{%d %d} {%d %d}] [{7 43 47} {8 44 44} {9 4 4}] []",
+				created, created, lost, lost); got != want {
 				t.Errorf("%s, want %s", got, want)
 			}
 			if _, err := d.Salvage(t.Context(), 2); !errors.Is(err, offline.ErrNotStuck) {
@@ -163,8 +167,8 @@ func TestSalvageRefusesAGroupWithPeers(t *testing.T) {
 	c.serves(victim, 7, want)
 }
 
-// A bookie has no metadata, and what told it of the other replicas is among the records that are lost. They have gone on without it: it
-// begins again with what they have.
+// A bookie has no metadata, and what told it of the other replicas is among the records that are lost. They have gone on without
+// it: it begins again with what they have.
 func TestSalvageIsDiscardedWhenPeersTurnUp(t *testing.T) {
 	c := newCluster(t, 3, patientElections)
 	c.join("d")
@@ -203,7 +207,8 @@ func TestNoLossIsAccepted(t *testing.T) {
 	c.compact("a")
 	log := c.nodes["a"].groups.Get(1).Store.Group
 	last := log.LastIndex()
-	if newest, _ := c.nodes["a"].groups.Get(1).Snapshots.Newest(); last == 0 {
+	newest, _ := c.nodes["a"].groups.Get(1).Snapshots.Newest()
+	if last == 0 {
 		last = newest.Index
 	}
 	want = append(want, c.write(7, 5, 5)...)
@@ -226,7 +231,8 @@ func TestNoLossIsAccepted(t *testing.T) {
 	}
 }
 
-// The disk does not read a page for a moment while a loss is accepted. That is not lost as well, neither to that group nor to others.
+// The disk does not read a page for a moment while a loss is accepted. That is not lost as well, neither to that group nor to
+// others.
 func TestAcceptingALossWhileTheDiskDoesNotRead(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) {
 		o.LedgerGroupsPerBookie, o.TrailingLogBytes, o.RecentBytes, o.Journal.SegmentSize = 2, -1, 1, 64<<10
@@ -316,7 +322,8 @@ func TestAcceptingALossIsCutShort(t *testing.T) {
 	}
 }
 
-// The journal has one segment, and its beginning is damaged, which has the journal's id. It is still the bookie's own when a loss was accepted.
+// The journal has one segment, and its beginning is damaged, which has the journal's id. It is still the bookie's own when a loss
+// was accepted.
 func TestLossIsAcceptedWithoutAnID(t *testing.T) {
 	c := newCluster(t, 1, noTrailingLog)
 	c.create(7)

@@ -58,7 +58,8 @@ func (s *scrubber) runOnce(ctx context.Context) {
 		s.Log.Error("the journal cannot be read in full", "error", err)
 	default:
 		s.Metrics.ScrubRounds.Add(1)
-		s.Log.Info("scrubbed the journal", "bytes", n, "entries", check.Entries, "damaged", places, "wrong", wrong, "took", time.Since(begun))
+		s.Log.Info("scrubbed the journal", "bytes", n, "entries", check.Entries, "damaged", places, "wrong", wrong,
+			"took", time.Since(begun))
 	}
 }
 
@@ -93,7 +94,8 @@ func (s *scrubber) checkRecordsAfter(ctx context.Context, from *journal.CorruptE
 			_, err := g.Store.Group.ReadCopy(h.Index)
 			if errors.Is(err, journal.ErrCorrupt) {
 				damage = append(damage, offline.Damage{
-					File: offline.SegmentFile(from.Segment), Group: g.ID, Index: h.Index, Segment: from.Segment, Offset: h.Place.Offset, Reason: err.Error(),
+					File: offline.SegmentFile(from.Segment), Group: g.ID, Index: h.Index, Segment: from.Segment,
+					Offset: h.Place.Offset, Reason: err.Error(),
 				})
 			}
 			if !errors.Is(err, vfs.ErrUnreadable) {

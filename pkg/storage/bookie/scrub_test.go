@@ -125,7 +125,8 @@ func TestScrubFindsWhatDamageHides(t *testing.T) {
 	}
 }
 
-// Who sums a ledger finds all of its records that are damaged, not the first: to look for what is lacking costs reading the index.
+// Who sums a ledger finds all of its records that are damaged, not the first: to look for what is lacking costs reading the
+// index.
 func TestSumFindsAllDamage(t *testing.T) {
 	c, want := newSoleReplica(t)
 	b := c.restartFresh("a")
@@ -134,7 +135,8 @@ func TestSumFindsAllDamage(t *testing.T) {
 	first := journal.SegmentName(b.journal.Segments()[0])
 	b.fs.FailIf(func(op simdisk.Op) bool { return op.Kind == simdisk.OpRead && op.Name == first }, vfs.ErrUnreadable)
 	state, there := g.FSM.View(), 0
-	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()}) == 0 {
+	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7},
+		mend.Verification{Generation: g.Backfiller.Generation()}) == 0 {
 		t.Error("it is whole")
 	}
 	damaged := g.Backfiller.DamagedRecords()
@@ -151,8 +153,8 @@ func TestSumFindsAllDamage(t *testing.T) {
 	}
 }
 
-// The log is emptied behind a snapshot while a ledger is summed: what is gone is not taken for damaged. It was, and all of the ledger
-// was fetched anew.
+// The log is emptied behind a snapshot while a ledger is summed: what is gone is not taken for damaged. It was, and all of the
+// ledger was fetched anew.
 func TestSumOfALogThatIsEmptied(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond = -1 })
 	c.create(7)
@@ -167,7 +169,8 @@ func TestSumOfALogThatIsEmptied(t *testing.T) {
 		t.Error("entries are wrong that are not there any more")
 	}
 	done(true)
-	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()}) == 0 {
+	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7},
+		mend.Verification{Generation: g.Backfiller.Generation()}) == 0 {
 		t.Error("an entry is not there, and that is right")
 	}
 }
@@ -191,7 +194,8 @@ func TestSumOfALedgerThatWasCutMeanwhile(t *testing.T) {
 	if _, held := g.Store.Group.PlaceOf(state.Index.Tail[7][4].Index); held {
 		t.Fatal("what was discarded is still there")
 	}
-	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()}) != 0 {
+	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7},
+		mend.Verification{Generation: g.Backfiller.Generation()}) != 0 {
 		t.Error("the ledger is wrong")
 	}
 }
@@ -202,7 +206,8 @@ func TestScrubHangsAlone(t *testing.T) {
 	b := c.nodes["a"]
 	c.create(7)
 	for i := range 20 {
-		c.want(c.execute(1, command(storagetest.Append(7, 1, ledger.EntryID(i), strings.Repeat("x", 10000)))), bookiepb.Code_OK, int64(i))
+		c.want(c.execute(1, command(storagetest.Append(7, 1, ledger.EntryID(i), strings.Repeat("x", 10000)))),
+			bookiepb.Code_OK, int64(i))
 	}
 	hang := b.fs.HangIf(simdisk.Kinds(simdisk.OpRead))
 	defer hang.Release()

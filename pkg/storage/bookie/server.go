@@ -56,8 +56,12 @@ func (b *Bookie) serve() {
 	check := callerCheck{b.self, b.log}
 	b.server = grpc.NewServer(append(bookiepb.ServerOptions(), grpc.Creds(b.lanes),
 		grpc.ChainUnaryInterceptor(check.unary), grpc.ChainStreamInterceptor(check.stream))...)
-	bookiepb.RegisterBookieServer(b.server, &bookieService{&replica.LedgerService{Groups: b.groups, Handlers: &b.handlers}, b.Status, b.book})
-	bookiepb.RegisterMetadataServer(b.server, &metadataService{meta: b.meta, client: b.client, self: b.self, metrics: b.metrics, log: b.log})
+	bookiepb.RegisterBookieServer(b.server, &bookieService{
+		&replica.LedgerService{Groups: b.groups, Handlers: &b.handlers}, b.Status, b.book,
+	})
+	bookiepb.RegisterMetadataServer(b.server, &metadataService{
+		meta: b.meta, client: b.client, self: b.self, metrics: b.metrics, log: b.log,
+	})
 	bookierpc.RegisterRelay(b.server, b.relayConn)
 	bookiepb.RegisterRaftServer(b.server, &replica.PeerService{Service: service, Group: b.groups.Get})
 	b.work.Go(func() {
@@ -127,7 +131,8 @@ func (c callerCheck) check(ctx context.Context) error {
 	}
 	for _, to := range md.Get(bookiepb.InstanceHeader) {
 		if id, instance, _ := strings.Cut(to, "/"); id == c.self.BookieID && instance != c.self.Instance {
-			return status.Errorf(codes.FailedPrecondition, "this is another bookie %q than the one that is registered: it lost its disk", id)
+			return status.Errorf(codes.FailedPrecondition,
+				"this is another bookie %q than the one that is registered: it lost its disk", id)
 		}
 	}
 	return nil

@@ -17,8 +17,8 @@ import (
 	"geminga/pkg/testkit/bubble"
 )
 
-// TestSimulationOfBrokers is TestSimulation with the brokers' own client, used as managed ledgers use it: many appends are under way,
-// a ledger is left when it stalls and closed at what was acknowledged, or fenced by the next owner while appends go on.
+// TestSimulationOfBrokers is TestSimulation with the brokers' own client, used as managed ledgers use it: many appends are under
+// way, a ledger is left when it stalls and closed at what was acknowledged, or fenced by the next owner while appends go on.
 func TestSimulationOfBrokers(t *testing.T) {
 	for i := range max(1, *simRuns/3) {
 		seed := *simSeed + uint64(i)
@@ -147,7 +147,10 @@ func (tp *simTopic) run(ctx context.Context) {
 		}
 		var ref ledger.Ref
 		if !tp.try(ctx, "create", func(done func(error)) {
-			tp.client.Create(simEpochOfWriter, 0, func(r ledger.Ref, err error) { ref = r; done(err) })
+			tp.client.Create(simEpochOfWriter, 0, func(r ledger.Ref, err error) {
+				ref = r
+				done(err)
+			})
 		}) {
 			return
 		}
@@ -195,7 +198,10 @@ func (tp *simTopic) finish(ctx context.Context, l *topicLedger) bool {
 		tp.client.Abandon(l.ref)
 		l.end = l.last()
 	} else if !tp.try(ctx, "fence", func(done func(error)) {
-		tp.client.Fence(l.ref, simEpochOfNext, func(last ledger.EntryID, err error) { l.end = last; done(err) })
+		tp.client.Fence(l.ref, simEpochOfNext, func(last ledger.EntryID, err error) {
+			l.end = last
+			done(err)
+		})
 	}) {
 		return false
 	}
@@ -211,7 +217,10 @@ func (tp *simTopic) read(ctx context.Context, l *topicLedger) bool {
 		var got []ledger.Entry
 		if !tp.try(ctx, fmt.Sprintf("read of %d in %v, which ends at %d", next, l.ref, l.end), func(done func(error)) {
 			max := ledger.Limits{Entries: 1 + tp.rng.IntN(50), Bytes: 1 + tp.rng.IntN(20000)}
-			tp.client.Read(l.ref, next, l.end, max, func(e []ledger.Entry, err error) { got = e; done(err) })
+			tp.client.Read(l.ref, next, l.end, max, func(e []ledger.Entry, err error) {
+				got = e
+				done(err)
+			})
 		}) {
 			return false
 		}

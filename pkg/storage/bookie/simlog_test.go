@@ -31,12 +31,13 @@ func (l *simLog) Write(p []byte) (int, error) {
 }
 
 func (l *simLog) logger() *slog.Logger {
-	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: cmp.Or[slog.Leveler](l.level, slog.LevelDebug), ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-		if a.Key == slog.TimeKey {
-			return slog.Attr{}
-		}
-		return a
-	}}))
+	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: cmp.Or[slog.Leveler](l.level, slog.LevelDebug),
+		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+			if a.Key == slog.TimeKey {
+				return slog.Attr{}
+			}
+			return a
+		}}))
 }
 
 // last returns the lines.

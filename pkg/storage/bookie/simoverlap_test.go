@@ -123,7 +123,8 @@ var simTroubles = []func(*sim) trouble{
 		if s.nodes[id].Bookie == nil {
 			return trouble{"is away", id, nil}
 		}
-		s.nodes[id].fs.FailIf(simdisk.Nth(1+s.rng.Int64N(20), simdisk.Kinds(simdisk.OpWrite, simdisk.OpSync)), errors.New("input/output error"))
+		s.nodes[id].fs.FailIf(simdisk.Nth(1+s.rng.Int64N(20), simdisk.Kinds(simdisk.OpWrite, simdisk.OpSync)),
+			errors.New("input/output error"))
 		return trouble{"a write or sync fails", id, nil}
 	},
 	func(s *sim) trouble {

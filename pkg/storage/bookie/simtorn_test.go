@@ -11,8 +11,8 @@ import (
 	"geminga/pkg/testkit/bubble"
 )
 
-// One bookie or all of them lose their power, and one cannot read the end of its journal then. It starts as soon as the others can do
-// without it, some lose power once more in the midst of that, and nothing that was acknowledged is lost.
+// One bookie or all of them lose their power, and one cannot read the end of its journal then. It starts as soon as the others
+// can do without it, some lose power once more in the midst of that, and nothing that was acknowledged is lost.
 func TestTornEnds(t *testing.T) {
 	for i := range *simRuns {
 		seed := *simSeed + uint64(i)
@@ -58,7 +58,8 @@ func (s *sim) tornEnd(torn string, all, again bool) {
 	for _, id := range s.ids {
 		s.soon(id+" is ready", func() string { return "" }, func() bool {
 			s.revive()
-			return s.nodes[id].registration.registered.Load() && s.nodes[id].groups.Ready(false) && len(s.nodes[id].groups.Unreadable()) == 0
+			return s.nodes[id].registration.registered.Load() && s.nodes[id].groups.Ready(false) &&
+				len(s.nodes[id].groups.Unreadable()) == 0
 		})
 	}
 }

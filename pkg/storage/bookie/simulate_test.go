@@ -76,8 +76,8 @@ func simulate(t *testing.T, seed uint64) int {
 	return s.outlives(s.someFaults)
 }
 
-// outlives has writers and readers work while faults happen, and checks everything when they are over. It returns how many entries
-// were acknowledged, and leaves nothing running.
+// outlives has writers and readers work while faults happen, and checks everything when they are over. It returns how many
+// entries were acknowledged, and leaves nothing running.
 func (s *sim) outlives(faults func()) int {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var wg sync.WaitGroup
@@ -171,7 +171,8 @@ func (s *sim) tryBegin(id string) (err error) {
 	o := s.options(b, s.ports[id])
 	o.AdvertisedAddress, o.Dial = b.addr, s.net.Dialer(id)
 	o.Logger = s.said.logger()
-	if b.Bookie, err = Open(context.Background(), o); err != nil {
+	b.Bookie, err = Open(context.Background(), o)
+	if err != nil {
 		s.ports[id].Kill()
 	}
 	return err

@@ -83,8 +83,11 @@ func (s *sim) do(ctx context.Context, rng *rand.Rand, group ledger.GroupID, cmd 
 	for ctx.Err() == nil {
 		if r := s.once(ctx, rng, hint, group, cmd); r != nil && !passing(r.Code) {
 			return r
-		} else if hint = ""; r != nil {
-			hint = r.Leader
+		} else {
+			hint = ""
+			if r != nil {
+				hint = r.Leader
+			}
 		}
 		nap(ctx, rng)
 	}
@@ -162,7 +165,9 @@ func (s *sim) stream(ctx context.Context, rng *rand.Rand, hint string, l *simLed
 	waiting := len(l.batches) - l.acked
 	first := len(l.entries(l.acked))
 	for _, batch := range l.batches[l.acked:] {
-		if err := stream.Send(&bookiepb.AppendRequest{Commands: storagetest.Append(l.id, simEpochOfWriter, ledger.EntryID(first), batch...)}); err != nil {
+		if err := stream.Send(&bookiepb.AppendRequest{
+			Commands: storagetest.Append(l.id, simEpochOfWriter, ledger.EntryID(first), batch...),
+		}); err != nil {
 			break // Recv says why
 		}
 		first += len(batch)
@@ -181,7 +186,8 @@ func (s *sim) stream(ctx context.Context, rng *rand.Rand, hint string, l *simLed
 				return false, r.Leader
 			}
 			s.gotAck(l)
-			if waiting--; waiting == 0 {
+			waiting--
+			if waiting == 0 {
 				return true, ""
 			}
 		}
@@ -218,7 +224,9 @@ func (s *sim) finish(ctx context.Context, rng *rand.Rand, l *simLedger) bool {
 	} else if r.Code != bookiepb.Code_FENCED {
 		s.t.Errorf("append to fenced ledger %d: %v", l.id, r)
 	}
-	end := s.do(ctx, rng, l.group, ledger.Command{Op: ledger.OpClose, Ledger: l.id, Epoch: simEpochOfNext, Last: ledger.EntryID(r.Last)})
+	end := s.do(ctx, rng, l.group, ledger.Command{
+		Op: ledger.OpClose, Ledger: l.id, Epoch: simEpochOfNext, Last: ledger.EntryID(r.Last),
+	})
 	if end != nil && (end.Code != bookiepb.Code_OK || end.Last != r.Last) {
 		s.t.Errorf("close of ledger %d at %d: %v", l.id, r.Last, end)
 	}
@@ -297,10 +305,14 @@ func (s *sim) compare(l *simLedger, want, got []string) {
 }
 
 // readFrom reads entries until the confirmed one. UNKNOWN: the connection broke.
-func (s *sim) readFrom(ctx context.Context, c bookiepb.BookieClient, l *simLedger, first, confirmed int) (out []string, code bookiepb.Code) {
+func (s *sim) readFrom(
+	ctx context.Context, c bookiepb.BookieClient, l *simLedger, first, confirmed int,
+) (out []string, code bookiepb.Code) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	out, res, err := readEntries(ctx, s.t, c, &bookiepb.ReadRequest{Group: uint32(l.group), Ledger: uint64(l.id), First: int64(first), Confirmed: int64(confirmed)})
+	out, res, err := readEntries(ctx, s.t, c, &bookiepb.ReadRequest{
+		Group: uint32(l.group), Ledger: uint64(l.id), First: int64(first), Confirmed: int64(confirmed),
+	})
 	if err != nil {
 		return out, bookiepb.Code_UNKNOWN
 	}
@@ -336,14 +348,17 @@ func (s *sim) check() {
 		st := states[0]
 		acked, sent := l.entries(l.acked), l.entries(len(l.batches))
 		if int(st.Last)+1 < len(acked) || int(st.Last) >= len(sent) || l.fenced && st.Last != l.last {
-			s.t.Errorf("ledger %d ends at %d; %d acknowledged, %d sent, fenced %t at %d", l.id, st.Last, len(acked), len(sent), l.fenced, l.last)
+			s.t.Errorf("ledger %d ends at %d; %d acknowledged, %d sent, fenced %t at %d", l.id, st.Last, len(acked),
+				len(sent), l.fenced, l.last)
 			continue
 		}
 		if st.Last == ledger.NoEntry {
 			continue
 		}
 		said := ""
-		s.soon(fmt.Sprintf("all of ledger %d can be read everywhere", l.id), func() string { return said + "\n" + s.replicas(l) }, func() bool {
+		s.soon(fmt.Sprintf("all of ledger %d can be read everywhere", l.id), func() string {
+			return said + "\n" + s.replicas(l)
+		}, func() bool {
 			s.revive()
 			return s.everywhere(l, func(id string, _ ledger.State, _ bool) bool {
 				got, code := s.readFrom(s.t.Context(), s.client(nil, storagetest.Address(id)), l, 0, int(st.Last))
@@ -358,15 +373,18 @@ func (s *sim) check() {
 // replicas describes what there is of a ledger.
 func (s *sim) replicas(l *simLedger) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "group %d, %d batches acknowledged of %d, last %d, fenced %t", l.group, l.acked, len(l.batches), l.last, l.fenced)
+	fmt.Fprintf(&b, "group %d, %d batches acknowledged of %d, last %d, fenced %t", l.group, l.acked,
+		len(l.batches), l.last, l.fenced)
 	for _, id := range s.ids {
 		if g := s.nodes[id].groups.Get(l.group); g != nil {
 			st, ok := g.FSM.State(l.id)
 			fmt.Fprintf(&b, "\n%s: %t %+v; applied %d, leader %q, record %+v", id, ok, st, g.FSM.Applied(), g.Leader(), *g.Info())
 			got, code := s.readFrom(s.t.Context(), s.client(nil, storagetest.Address(id)), l, 0, int(st.Last))
-			fmt.Fprintf(&b, "; reads say %v, %d entries, serves %t, log [%d, %d], raft applied %d of %d, missing %d", code, len(got), g.Backfiller.Ready(),
+			fmt.Fprintf(&b, "; reads say %v, %d entries, serves %t, log [%d, %d], raft applied %d of %d, missing %d", code, len(got),
+				g.Backfiller.Ready(),
 				g.Store.Group.FirstIndex(), g.Store.Group.LastIndex(), g.Raft.AppliedIndex(), g.Raft.LastIndex(), g.Backfiller.Missing())
-			fmt.Fprintf(&b, "; %s in term %d, silent %t, health %v", g.Raft.State(), g.Raft.CurrentTerm(), g.Transport.Abstains(), g.Health.Err())
+			fmt.Fprintf(&b, "; %s in term %d, silent %t, health %v", g.Raft.State(), g.Raft.CurrentTerm(),
+				g.Transport.Abstains(), g.Health.Err())
 			lacks, _, _, err := g.Backfiller.FindMissing()
 			at, ferr := g.FSM.Find(l.id, 0)
 			_, berr := g.Store.Body(at.Run)

@@ -110,7 +110,8 @@ func TestCompactedEntriesAreServed(t *testing.T) {
 		n++
 		return nil
 	})
-	if r, verr := d.Verify(t.Context()); err != nil || verr != nil || n != len(want) || !r.Clean || r.GroupSnapshots != groupstate.SnapshotKept {
+	r, verr := d.Verify(t.Context())
+	if err != nil || verr != nil || n != len(want) || !r.Clean || r.GroupSnapshots != groupstate.SnapshotKept {
 		t.Errorf("offline: %d entries, %+v, %v, %v", n, r, err, verr)
 	}
 	if err := d.Close(); err != nil {

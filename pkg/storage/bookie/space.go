@@ -38,7 +38,8 @@ func (b *Bookie) DiskFull() error {
 	if err != nil {
 		return fmt.Errorf("the disk of bookie %s was nearly full, and its free space cannot be read: %w", b.self.BookieID, err)
 	}
-	return fmt.Errorf("the disk of bookie %s is nearly full and takes no entries: %s has %d MiB free; make room or delete topics, it goes on by itself at %d MiB",
+	return fmt.Errorf("the disk of bookie %s is nearly full and takes no entries: %s has %d MiB free; make room or delete topics, "+
+		"it goes on by itself at %d MiB",
 		b.self.BookieID, dir, free>>20, b.disks.resumesAt()>>20)
 }
 
@@ -97,7 +98,8 @@ func (m *diskMonitor) dirs() []directory {
 func (m *diskMonitor) leastFree() (dir string, free uint64, err error) {
 	for i, d := range m.dirs() {
 		n, dirErr := d.fs.FreeSpace(d.path)
-		if err = errors.Join(err, dirErr); i == 0 || n < free {
+		err = errors.Join(err, dirErr)
+		if i == 0 || n < free {
 			dir, free = d.path, n
 		}
 	}

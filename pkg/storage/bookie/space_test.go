@@ -22,8 +22,8 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// A bookie has forgotten its only replica and started again before the space was given back, or forgets it while it runs and nothing
-// else happens there. Either kept the space until it was given other replicas, or the disk was nearly full.
+// A bookie has forgotten its only replica and started again before the space was given back, or forgets it while it runs and
+// nothing else happens there. Either kept the space until it was given other replicas, or the disk was nearly full.
 func TestSpaceOfAReplicaThatLeft(t *testing.T) {
 	for _, restart := range []bool{true, false} {
 		t.Run(fmt.Sprintf("restart=%t", restart), func(t *testing.T) {
@@ -97,9 +97,12 @@ func TestFreeSpaceThresholds(t *testing.T) {
 	for i, step := range []struct {
 		free int64
 		full bool
-	}{{32 << 20, false}, {12 << 20, false}, {7 << 20, true}, {12 << 20, true}, {15 << 20, true}, {17 << 20, false}, {12 << 20, false}} {
+	}{
+		{32 << 20, false}, {12 << 20, false}, {7 << 20, true}, {12 << 20, true}, {15 << 20, true}, {17 << 20, false}, {12 << 20, false},
+	} {
 		b.setFree(step.free)
-		if b.disks.check(); b.readOnly.DiskFull.Load() != step.full {
+		b.disks.check()
+		if b.readOnly.DiskFull.Load() != step.full {
 			t.Errorf("step %d, %d bytes free: full %t", i, step.free, !step.full)
 		}
 	}
@@ -107,7 +110,10 @@ func TestFreeSpaceThresholds(t *testing.T) {
 
 // A reserve that was given up comes first when there is room again: taking it does not close the intake a second time.
 func TestReserveComesBeforeEntries(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { smallMarks(o); o.Reserve = 10 << 20 })
+	c := newCluster(t, 1, func(o *Options) {
+		smallMarks(o)
+		o.Reserve = 10 << 20
+	})
 	b := c.nodes["a"]
 	b.setFree(1 << 20)
 	b.disks.check()
@@ -115,16 +121,19 @@ func TestReserveComesBeforeEntries(t *testing.T) {
 		t.Fatal("there was no reserve")
 	}
 	b.setFree(17 << 20) // not enough for both
-	if b.disks.check(); !b.readOnly.DiskFull.Load() {
+	b.disks.check()
+	if !b.readOnly.DiskFull.Load() {
 		t.Error("entries are taken out of what is the reserve's")
 	}
 	b.readOnly.DiskFull.Store(false) // as after a restart
-	if b.disks.check(); !b.readOnly.DiskFull.Load() {
+	b.disks.check()
+	if !b.readOnly.DiskFull.Load() {
 		t.Error("entries are taken while the reserve is given up")
 	}
 	b.setFree(27 << 20)
 	c.eventually("the reserve is back", func() bool { return b.reserve.Missing() == 0 })
-	if b.disks.check(); b.readOnly.DiskFull.Load() {
+	b.disks.check()
+	if b.readOnly.DiskFull.Load() {
 		t.Error("there is room for both, and no entries are taken")
 	}
 }
@@ -132,7 +141,10 @@ func TestReserveComesBeforeEntries(t *testing.T) {
 // A leader goes on while most replicas have room, and refuses when what it takes could only go to disks that are nearly
 // full. Deletes go on, and so do entries when one of the disks has room again.
 func TestRefusesWhenMostDisksAreFull(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { patientElections(o); smallMarks(o) })
+	c := newCluster(t, 3, func(o *Options) {
+		patientElections(o)
+		smallMarks(o)
+	})
 	c.fill(1, 7, 1)
 	c.fill(1, 8, 1)
 	lead := c.leader(1)
@@ -157,7 +169,8 @@ func TestRefusesWhenMostDisksAreFull(t *testing.T) {
 	if b := c.nodes[lead]; !b.group(1).GetReadOnly() || b.Status().GetReadOnly() {
 		t.Errorf("status says %v of the group, %t of the bookie", b.group(1), b.Status().GetReadOnly())
 	}
-	if got := c.executeAt(others[0].id, 1, command(storagetest.Append(7, 1, 2, "2"))); got.GetCode() != bookiepb.Code_NOT_LEADER || got.GetLeader() == "" {
+	if got := c.executeAt(others[0].id, 1, command(storagetest.Append(7, 1, 2, "2"))); got.GetCode() != bookiepb.Code_NOT_LEADER ||
+		got.GetLeader() == "" {
 		t.Errorf("a full follower says %v, not who leads", got)
 	}
 	c.want(c.executeAt(lead, 1, ledger.Command{Op: ledger.OpDelete, Ledger: 8}), bookiepb.Code_OK, -1)
@@ -183,7 +196,10 @@ func TestRefusesWhenMostDisksAreFull(t *testing.T) {
 // The disks of most replicas are full to the last byte, so that not even a close can be committed. The bookie that leads them has
 // room, and does not take itself for one that stands still: it would end, and be started, again and again.
 func TestFullFollowersAreNoStall(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { patientElections(o); smallMarks(o) })
+	c := newCluster(t, 3, func(o *Options) {
+		patientElections(o)
+		smallMarks(o)
+	})
 	c.fill(1, 7, 1)
 	lead := c.nodes[c.leader(1)]
 	for _, b := range c.nodes {
@@ -212,7 +228,11 @@ func TestFullFollowersAreNoStall(t *testing.T) {
 // A full leader gives the lead at once to a replica with room, however long it would wait to give it back to the preferred
 // one. When most are full there is nobody to be better off with.
 func TestFullLeaderGivesTheLeadAway(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { patientElections(o); smallMarks(o); o.LeadAfter = time.Hour })
+	c := newCluster(t, 3, func(o *Options) {
+		patientElections(o)
+		smallMarks(o)
+		o.LeadAfter = time.Hour
+	})
 	c.fill(1, 7, 1)
 	first := c.leader(1)
 	c.nodes[first].setFree(7 << 20)
@@ -251,8 +271,8 @@ func TestDeletesMakeRoom(t *testing.T) {
 	})
 }
 
-// Who starts on a full disk, or has to take no entries, gets no replicas. It is ready without any, or whoever restarts one bookie after
-// the other would wait for it for ever.
+// Who starts on a full disk, or has to take no entries, gets no replicas. It is ready without any, or whoever restarts one bookie
+// after the other would wait for it for ever.
 func TestFullBookieWithoutReplicasIsReady(t *testing.T) {
 	b := &Bookie{groups: &replica.Set{}, health: fault.NewHealth(nil), ctx: t.Context()}
 	b.groups.Reconcile(nil)
@@ -271,7 +291,11 @@ func TestFullBookieWithoutReplicasIsReady(t *testing.T) {
 // All disks are full when all bookies are killed, and who leads next has entries that nobody else has. Nothing is deleted
 // unless they are committed, and so stored by those that have given their reserve up.
 func TestAllDisksFullAndKilled(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { patientElections(o); smallMarks(o); o.Reserve = 4 << 20 })
+	c := newCluster(t, 3, func(o *Options) {
+		patientElections(o)
+		smallMarks(o)
+		o.Reserve = 4 << 20
+	})
 	c.fill(1, 7, 2)
 	third, others := c.follower()
 	for id := range c.nodes {

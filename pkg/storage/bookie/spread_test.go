@@ -24,7 +24,8 @@ func TestGroupsSpreadOverANewBookie(t *testing.T) {
 				held, led := 0, 0
 				for group := range ledger.GroupID(4) {
 					if g := s.nodes[id].groups.Get(group + 1); g != nil {
-						if held++; g.IsReady() {
+						held++
+						if g.IsReady() {
 							led++
 						}
 					}
@@ -52,7 +53,10 @@ func TestSpreadToATooSmallDisk(t *testing.T) {
 		for _, id := range s.ids[:3] {
 			s.begin(id)
 		}
-		s.soon("a leads", s.placed, func() bool { g := s.nodes["a"].groups.Get(1); return g != nil && g.IsReady() })
+		s.soon("a leads", s.placed, func() bool {
+			g := s.nodes["a"].groups.Get(1)
+			return g != nil && g.IsReady()
+		})
 		s.propose("a", createLedger7())
 		for i := range ledger.EntryID(256) {
 			s.propose("a", storagetest.Append(7, 1, i, strings.Repeat("x", 16<<10)))

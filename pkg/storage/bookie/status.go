@@ -59,13 +59,14 @@ func (b *Bookie) statusOf(ctx context.Context, id string) (*bookiepb.StatusRespo
 	return b.links.Status(ctx, id)
 }
 
-// Decommissioned returns an error if the bookie was started after its decommission, as when a StatefulSet shrinks and grows again.
-// It holds nothing and gets nothing. One that has just given its replicas away is as its operator expects, and passes.
+// Decommissioned returns an error if the bookie was started after its decommission, as when a StatefulSet shrinks and grows
+// again. It holds nothing and gets nothing. One that has just given its replicas away is as its operator expects, and passes.
 func (b *Bookie) Decommissioned() error {
 	if !b.registration.leaving.Load() || b.heldReplica.Load() || b.meta() != nil {
 		return nil
 	}
-	return fmt.Errorf("bookie %[1]s is decommissioned, and holds nothing: stop it, or take it back with \"bookied decommission --cancel --id %[1]s\"", b.self.BookieID)
+	return fmt.Errorf("bookie %[1]s is decommissioned, and holds nothing: stop it, or take it back with \"bookied decommission "+
+		"--cancel --id %[1]s\"", b.self.BookieID)
 }
 
 // Warnings lists problems that do not affect readiness.
@@ -80,7 +81,8 @@ func (b *Bookie) Warnings() (all []string) {
 	}
 	for _, g := range b.groups.All() {
 		if g.IsReady() && g.QuorumFull() {
-			all = append(all, fmt.Sprintf("ledger group %d takes no entries: no majority of its replicas answers and has room on its disk", g.ID))
+			all = append(all,
+				fmt.Sprintf("ledger group %d takes no entries: no majority of its replicas answers and has room on its disk", g.ID))
 		}
 	}
 	slices.Sort(all)
@@ -115,7 +117,8 @@ func (b *Bookie) logLeaderless() {
 	for lifetime.Pause(b.ctx, time.Second) == nil {
 		next := map[*raftnode.Node]int{}
 		for _, n := range b.leaderless() {
-			if next[n] = seconds[n] + 1; next[n] == leaderlessSeconds {
+			next[n] = seconds[n] + 1
+			if next[n] == leaderlessSeconds {
 				b.log.Warn("a group has no leader: a majority of its replicas must run, reach each other and have space on their disks",
 					"group", raftnode.GroupName(n.ID), "replicas", n.Servers())
 			}
@@ -147,7 +150,9 @@ func (b *Bookie) followerStates() (all []followerState) {
 		for _, id := range n.Servers() {
 			if id != b.self.BookieID {
 				last := n.Transport.Followers.Last(raft.ServerID(id), end)
-				all = append(all, followerState{raftnode.GroupName(n.ID), id, end - min(end, last.Index), time.Since(last.At) > b.opts.Raft.FollowerTimeout})
+				all = append(all, followerState{
+					raftnode.GroupName(n.ID), id, end - min(end, last.Index), time.Since(last.At) > b.opts.Raft.FollowerTimeout,
+				})
 			}
 		}
 	}

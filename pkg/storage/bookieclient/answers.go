@@ -92,7 +92,8 @@ func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 		return &unsettledError{o.Verdict, r.Leader, bookierpc.Describe(*r)}
 	case o.Err != nil:
 		s.failLocked(w, cmd, bookierpc.Describe(*r))
-		if n := &s.notices[len(s.notices)-1]; r.Code == bookiepb.Code_NOT_NEXT {
+		n := &s.notices[len(s.notices)-1]
+		if r.Code == bookiepb.Code_NOT_NEXT {
 			n.last = min(n.last, ledger.EntryID(r.Last)) // tell a caller that skipped entries where the ledger ends
 		}
 	default:

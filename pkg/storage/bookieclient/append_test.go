@@ -48,7 +48,9 @@ type waitLog struct {
 }
 
 func newWaitLog(t *testing.T, f *fakeCluster) *waitLog {
-	return &waitLog{t: t, cluster: f, last: map[ledger.ID]ledger.EntryID{}, err: map[ledger.ID]error{}, changed: make(chan struct{}, 1)}
+	return &waitLog{
+		t: t, cluster: f, last: map[ledger.ID]ledger.EntryID{}, err: map[ledger.ID]error{}, changed: make(chan struct{}, 1),
+	}
 }
 
 func (w *waitLog) Appended(ref ledger.Ref, last ledger.EntryID, err error) {
@@ -94,12 +96,18 @@ func (w *waitLog) until(what string, cond func() bool) {
 
 func (w *waitLog) awaitLast(ref ledger.Ref, last ledger.EntryID) {
 	w.t.Helper()
-	w.until(fmt.Sprintf("%v up to %d", ref, last), func() bool { got, err := w.get(ref); return got == last && err == nil })
+	w.until(fmt.Sprintf("%v up to %d", ref, last), func() bool {
+		got, err := w.get(ref)
+		return got == last && err == nil
+	})
 }
 
 func (w *waitLog) awaitError(ref ledger.Ref, want error) {
 	w.t.Helper()
-	w.until(fmt.Sprintf("%v: %v", ref, want), func() bool { _, err := w.get(ref); return errors.Is(err, want) })
+	w.until(fmt.Sprintf("%v: %v", ref, want), func() bool {
+		_, err := w.get(ref)
+		return errors.Is(err, want)
+	})
 }
 
 // author writes one ledger and remembers what.
@@ -193,7 +201,8 @@ func TestAckedPrefixIsWhatTheMachineHolds(t *testing.T) {
 				}
 				what := faults[rng.Intn(len(faults))]
 				if what == swallow {
-					if swallowed++; swallowed > 2 { // each costs an AnswerTimeout
+					swallowed++
+					if swallowed > 2 { // each costs an AnswerTimeout
 						return loseAck
 					}
 				}
@@ -222,7 +231,10 @@ func TestAckedPrefixIsWhatTheMachineHolds(t *testing.T) {
 					a.append(c, w, batch...)
 				}
 				if sizes.Intn(4) == 0 {
-					w.until("some progress", func() bool { last, _ := w.get(authors[0].ref); return int(last) >= len(authors[0].entries)/2-1 })
+					w.until("some progress", func() bool {
+						last, _ := w.get(authors[0].ref)
+						return int(last) >= len(authors[0].entries)/2-1
+					})
 				}
 			}
 			for _, a := range authors {

@@ -60,6 +60,11 @@ func (b *batcher[K, C]) change(key K, f func(*pendingBatch[C]) (send bool)) {
 	}
 	b.mu.Unlock()
 	if calls != nil {
-		b.send(key, calls, func() { b.change(key, func(g *pendingBatch[C]) bool { g.requests--; return g.requests == 0 }) })
+		b.send(key, calls, func() {
+			b.change(key, func(g *pendingBatch[C]) bool {
+				g.requests--
+				return g.requests == 0
+			})
+		})
 	}
 }

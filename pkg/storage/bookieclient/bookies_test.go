@@ -67,7 +67,8 @@ func (r *realBookies) start(i int, l net.Listener) error {
 		DataDir: "/data", MetadataDir: r.metadataDir(i), FS: r.disks[i], Listener: l, ListenAddress: r.members[i].Address,
 		Journal: bookie.JournalOptions{SegmentSize: 4 << 20}, MinFreeSpace: 1,
 		Raft: bookie.RaftOptions{
-			PreferredTimeout: 600 * time.Millisecond, FollowerTimeout: 1200 * time.Millisecond, // starved machines elect for ever with less
+			// starved machines elect for ever with less
+			PreferredTimeout: 600 * time.Millisecond, FollowerTimeout: 1200 * time.Millisecond,
 			MetadataTimeout: 800 * time.Millisecond, RPCTimeout: 2 * time.Second,
 		},
 	})

@@ -26,7 +26,8 @@ func TestBatcher(t *testing.T) {
 			for i := range 1 + batchCalls + 7 {
 				b.add(1, i)
 			}
-			if got, want := []string{<-sent, <-sent, <-sent}, []string{"1 0s", fmt.Sprint(batchCalls, " 0s"), fmt.Sprint(7, last)}; !slices.Equal(got, want) {
+			got, want := []string{<-sent, <-sent, <-sent}, []string{"1 0s", fmt.Sprint(batchCalls, " 0s"), fmt.Sprint(7, last)}
+			if !slices.Equal(got, want) {
 				t.Errorf("requests %q, want %q", got, want)
 			}
 			time.Sleep(time.Hour)
@@ -48,7 +49,10 @@ func TestCallQueue(t *testing.T) {
 			var ran atomic.Int64
 			q, began := callQueue{limit: readsAtOnce, timeout: timeout, spawn: all.Go}, time.Now()
 			for range rounds * readsAtOnce {
-				q.add(func() { time.Sleep(each); ran.Add(1) })
+				q.add(func() {
+					time.Sleep(each)
+					ran.Add(1)
+				})
 			}
 			all.Wait()
 			if took := time.Since(began); took != want || ran.Load() != rounds*readsAtOnce || q.running != 0 {
@@ -69,20 +73,24 @@ func TestMergedCommitsKeepTheirOutcomes(t *testing.T) {
 	f := newFakeCluster(t, 1, 1)
 	c := patientClient(t, f)
 	var requests, refused atomic.Int64
-	f.setHooks(hooks{commit: func(*fakeBookie) act { requests.Add(1); return doIt }})
+	f.setHooks(hooks{commit: func(*fakeBookie) act {
+		requests.Add(1)
+		return doIt
+	}})
 	var answers sync.WaitGroup
 	var all []commit
 	put := func(i, version int64) {
 		key := fmt.Sprint("/key/", i)
 		answers.Add(1)
-		all = append(all, commit{metadata.Txn{}.If(key, version).Then(metadata.Put(key, nil), metadata.Add(key+"/n", i)), func(out metadata.Outcome, err error) {
-			defer answers.Done()
-			if errors.Is(out.Err, metadata.ErrBadVersion) && out.Failed == 0 && (version != 0 || i == 5) {
-				refused.Add(1)
-			} else if err != nil || !slices.Equal(out.Versions, []int64{int64(out.Revision), i}) {
-				t.Errorf("%s: %+v, %v", key, out, err)
-			}
-		}})
+		all = append(all, commit{metadata.Txn{}.If(key, version).Then(metadata.Put(key, nil), metadata.Add(key+"/n", i)),
+			func(out metadata.Outcome, err error) {
+				defer answers.Done()
+				if errors.Is(out.Err, metadata.ErrBadVersion) && out.Failed == 0 && (version != 0 || i == 5) {
+					refused.Add(1)
+				} else if err != nil || !slices.Equal(out.Versions, []int64{int64(out.Revision), i}) {
+					t.Errorf("%s: %+v, %v", key, out, err)
+				}
+			}})
 	}
 	for i := range int64(200) {
 		put(i, 0)
@@ -126,7 +134,8 @@ func TestBatchedCommandsKeepTheirResults(t *testing.T) {
 			}
 		})
 	}
-	if answers.Wait(); batched.Load() == 0 {
+	answers.Wait()
+	if batched.Load() == 0 {
 		t.Error("each command had a request of its own")
 	}
 }
@@ -143,7 +152,8 @@ func TestEqualReadsShareARequest(t *testing.T) {
 		return bookiepb.Code_NO_LEDGER
 	}})
 	for i := range cap(answers) {
-		c.Read(ledger.Ref{ID: 1, Group: 1}, ledger.EntryID(i%2), 9, ledger.Limits{}, func(_ []ledger.Entry, err error) { answers <- err })
+		c.Read(ledger.Ref{ID: 1, Group: 1}, ledger.EntryID(i%2), 9, ledger.Limits{},
+			func(_ []ledger.Entry, err error) { answers <- err })
 	}
 	close(asked)
 	for range cap(answers) {

@@ -127,8 +127,11 @@ func TestLedgersCountUntilTheyEnd(t *testing.T) {
 		"closed": func(r ledger.Ref) error {
 			return awaitErr(t, func(done func(error)) { c.Close(r, ledger.NoEntry, done) })
 		},
-		"deleted":   func(r ledger.Ref) error { return awaitErr(t, func(done func(error)) { c.Delete(r, done) }) },
-		"abandoned": func(r ledger.Ref) error { c.Abandon(r); return nil },
+		"deleted": func(r ledger.Ref) error { return awaitErr(t, func(done func(error)) { c.Delete(r, done) }) },
+		"abandoned": func(r ledger.Ref) error {
+			c.Abandon(r)
+			return nil
+		},
 	} {
 		ref := create(t, c, 0)
 		open := &c.streams.getOrStart(ref.Group).open
@@ -205,8 +208,9 @@ func TestCreateOnOtherGroupAfterTrouble(t *testing.T) {
 	}
 }
 
-// TestCreateTakesNoLedgerOfOthers: where two clusters of one id were made by mistake, or the metadata begun anew, a fresh id may be that of a
-// ledger that is in use. It is left alone, also if it has our epoch: appends to it would pass for retries, and be stored nowhere.
+// TestCreateTakesNoLedgerOfOthers: where two clusters of one id were made by mistake, or the metadata begun anew, a fresh id may
+// be that of a ledger that is in use. It is left alone, also if it has our epoch: appends to it would pass for retries, and be
+// stored nowhere.
 func TestCreateTakesNoLedgerOfOthers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t, 1, 1)
@@ -310,7 +314,9 @@ func TestCallsFollowTheLeader(t *testing.T) {
 	if err != nil || last != 2 {
 		t.Fatal(last, err)
 	}
-	if _, err := await(t, func(done func(ledger.EntryID, error)) { c.Fence(a.ref, testEpoch, done) }); !errors.Is(err, ledger.ErrFenced) {
+	if _, err := await(t, func(done func(ledger.EntryID, error)) {
+		c.Fence(a.ref, testEpoch, done)
+	}); !errors.Is(err, ledger.ErrFenced) {
 		t.Fatal(err)
 	}
 	if err := awaitErr(t, func(done func(error)) { c.Close(a.ref, 1, done) }); err != nil {
@@ -327,7 +333,9 @@ func TestCallsFollowTheLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := await(t, func(done func(ledger.EntryID, error)) { c.Fence(a.ref, testEpoch, done) }); !errors.Is(err, ledger.ErrNoLedger) {
+	if _, err := await(t, func(done func(ledger.EntryID, error)) {
+		c.Fence(a.ref, testEpoch, done)
+	}); !errors.Is(err, ledger.ErrNoLedger) {
 		t.Fatal(err)
 	}
 }
@@ -342,7 +350,8 @@ func TestCloseKeepsRetrying(t *testing.T) {
 		var asked atomic.Int64
 		var well atomic.Bool
 		f.setHooks(hooks{execute: func(*fakeBookie, *ledger.Command) act {
-			if asked.Add(1); well.Load() {
+			asked.Add(1)
+			if well.Load() {
 				return doIt
 			}
 			return overload
@@ -705,7 +714,9 @@ func TestOptions(t *testing.T) {
 	if _, err := Open(Options{}); err == nil {
 		t.Fatal("no bookies, no error")
 	}
-	bad := Options{Bookies: []string{"nowhere"}, RetryMin: time.Second, RetryMax: time.Millisecond, MaxBatchBytes: -1, TryTimeout: -1}
+	bad := Options{
+		Bookies: []string{"nowhere"}, RetryMin: time.Second, RetryMax: time.Millisecond, MaxBatchBytes: -1, TryTimeout: -1,
+	}
 	bad.EnsureDefaults()
 	err := bad.Validate()
 	for _, want := range []string{"nowhere", "RetryMax", "MaxBatchBytes", "TryTimeout"} {

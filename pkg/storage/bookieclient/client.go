@@ -45,7 +45,8 @@ func Open(opts Options) (*Client, error) {
 		return nil, fmt.Errorf("bookieclient: %w", err)
 	}
 	c := newClient(opts, m)
-	if m.storage, err = c.observeStorage(); err != nil {
+	m.storage, err = c.observeStorage()
+	if err != nil {
 		c.cancel()
 		return nil, fmt.Errorf("bookieclient: %w", err)
 	}

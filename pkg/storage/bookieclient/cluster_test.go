@@ -24,7 +24,9 @@ func TestAddressOfAnotherCluster(t *testing.T) {
 	if _, err := read(t, c, a.ref, 0, 2, ledger.Limits{}); !errors.Is(err, ledger.ErrUnknown) || !errors.Is(err, ErrWrongCluster) {
 		t.Errorf("read: %v", err)
 	}
-	if _, err := await(t, func(done func(ledger.EntryID, error)) { c.Fence(a.ref, testEpoch+1, done) }); errors.Is(err, ledger.ErrNoLedger) {
+	if _, err := await(t, func(done func(ledger.EntryID, error)) {
+		c.Fence(a.ref, testEpoch+1, done)
+	}); errors.Is(err, ledger.ErrNoLedger) {
 		t.Errorf("fence: %v", err)
 	}
 	if _, err := await(t, func(done func(ledger.Ref, error)) { c.Create(1, 0, done) }); err == nil {

@@ -62,7 +62,8 @@ func mergeable(all []commit) int {
 			clash, size = clash || written[op.Key], size+len(op.Key)+len(op.Value)
 			written[op.Key] = true
 		}
-		if parts += max(len(c.txn.Conditions), len(c.txn.Ops)); clash || size > mergedBytes || parts > metadata.MaxTxnParts {
+		parts += max(len(c.txn.Conditions), len(c.txn.Ops))
+		if clash || size > mergedBytes || parts > metadata.MaxTxnParts {
 			return max(i, 1)
 		}
 	}
@@ -89,7 +90,8 @@ func (cm *committer) commitTogether(all []commit) {
 	}
 	for _, one := range all {
 		own := out
-		if n := len(one.txn.Ops); err == nil && out.Err == nil {
+		n := len(one.txn.Ops)
+		if err == nil && out.Err == nil {
 			own.Versions, out.Versions = out.Versions[:n:n], out.Versions[n:]
 		}
 		one.done(own, cm.orShutdown(err))

@@ -40,7 +40,9 @@ type conns struct {
 }
 
 func newConns(opts *Options) *conns {
-	c := &conns{opts: opts, byAddr: map[string]*[lanes]*grpc.ClientConn{}, reads: map[string]chan struct{}{}, via: map[string]string{}}
+	c := &conns{
+		opts: opts, byAddr: map[string]*[lanes]*grpc.ClientConn{}, reads: map[string]chan struct{}{}, via: map[string]string{},
+	}
 	c.cluster.uuid, c.cluster.status = opts.UUID, c.status
 	return c
 }
@@ -114,7 +116,9 @@ type rawCredentials struct {
 
 func (c rawCredentials) Clone() credentials.TransportCredentials { return c }
 
-func (c rawCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (c rawCredentials) ClientHandshake(
+	ctx context.Context, authority string, conn net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
 	return c.TransportCredentials.ClientHandshake(ctx, authority, rawconn.Wrap(conn))
 }
 

@@ -132,7 +132,8 @@ func (d *discovery) pollOnce() {
 		})
 	}
 	wg.Wait()
-	if slices.Sort(strangers); heard || len(strangers) == 0 {
+	slices.Sort(strangers)
+	if heard || len(strangers) == 0 {
 		d.strangers.Store(nil)
 	} else {
 		d.strangers.Store(&strangers)
@@ -163,11 +164,12 @@ func (d *discovery) dropForeign(round map[string]*bookiepb.StatusResponse) {
 // knowsBookie reports whether the metadata behind an address has a record of bookie id. It follows one leader hint.
 func (d *discovery) knowsBookie(ctx context.Context, address, id string) (known bool) {
 	for tries := 0; tries < 2 && address != ""; tries++ {
-		r, err := d.meta.AskAt(ctx, address, func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (*bookiepb.Result, error) {
-			resp, err := m.Get(ctx, &bookiepb.GetRequest{Key: metadata.BookieKey(id)}, o)
-			known = resp.GetItem().GetVersion() != 0
-			return resp.GetResult(), err
-		})
+		r, err := d.meta.AskAt(ctx, address,
+			func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (*bookiepb.Result, error) {
+				resp, err := m.Get(ctx, &bookiepb.GetRequest{Key: metadata.BookieKey(id)}, o)
+				known = resp.GetItem().GetVersion() != 0
+				return resp.GetResult(), err
+			})
 		if err != nil || r.GetCode() == bookiepb.Code_OK {
 			return err == nil && known
 		}

@@ -84,7 +84,9 @@ type execution struct {
 	done   chan error // holds one
 }
 
-func (s *commandSender) executeAt(ctx context.Context, address string, group ledger.GroupID, cmd *ledger.Command) (bookiepb.PlainResult, error) {
+func (s *commandSender) executeAt(
+	ctx context.Context, address string, group ledger.GroupID, cmd *ledger.Command,
+) (bookiepb.PlainResult, error) {
 	if _, err := s.conns.ready(ctx, address, callLane); err != nil {
 		return bookiepb.PlainResult{}, err
 	}
@@ -129,7 +131,8 @@ func (s *commandSender) executeAll(key executeKey, all []*execution) (unanswered
 		all[0].answer(resp.GetResult().Plain())
 		return nil, nil
 	}
-	rpc, err := bookiepb.NewBookieClient(conn).Append(grpcmeta.AppendToOutgoingContext(withGroup(ctx, key.group), bookierpc.UrgentHeader, "1"))
+	rpc, err := bookiepb.NewBookieClient(conn).Append(grpcmeta.AppendToOutgoingContext(withGroup(ctx, key.group),
+		bookierpc.UrgentHeader, "1"))
 	if err != nil {
 		return all, err
 	}

@@ -95,7 +95,10 @@ type metaServer struct {
 }
 
 func newFakeCluster(t *testing.T, bookies int, groups ...ledger.GroupID) *fakeCluster {
-	f := &fakeCluster{t: t, id: "fake", groups: map[ledger.GroupID]*fakeGroup{}, meta: metadata.NewMachine(), watches: map[chan []metadata.Item]string{}}
+	f := &fakeCluster{
+		t: t, id: "fake", groups: map[ledger.GroupID]*fakeGroup{}, meta: metadata.NewMachine(),
+		watches: map[chan []metadata.Item]string{},
+	}
 	for i, id := range groups {
 		f.groups[id] = &fakeGroup{id: id, leader: i % bookies, machine: ledger.NewMachine(), content: map[ledger.ID][][]byte{}}
 	}
@@ -117,7 +120,8 @@ func newFakeCluster(t *testing.T, bookies int, groups ...ledger.GroupID) *fakeCl
 func (b *fakeBookie) start() {
 	l := bufconn.Listen(1 << 18)
 	b.listener.Store(l)
-	b.server = grpc.NewServer(append(bookiepb.ServerOptions(), grpc.UnaryInterceptor(b.checkUnary), grpc.StreamInterceptor(b.checkStream))...)
+	b.server = grpc.NewServer(append(bookiepb.ServerOptions(), grpc.UnaryInterceptor(b.checkUnary),
+		grpc.StreamInterceptor(b.checkStream))...)
 	bookiepb.RegisterBookieServer(b.server, b)
 	bookiepb.RegisterMetadataServer(b.server, &metaServer{b: b})
 	b.down.Store(false)
@@ -436,7 +440,8 @@ func (b *fakeBookie) Read(req *bookiepb.ReadRequest, s grpc.ServerStreamingServe
 	}
 	size := 0
 	for i := int(req.First); i < len(entries) && i <= int(req.Confirmed) && i < int(req.First)+int(req.MaxEntries); i++ {
-		if size += len(entries[i]); i > int(req.First) && size > int(req.MaxBytes) {
+		size += len(entries[i])
+		if i > int(req.First) && size > int(req.MaxBytes) {
 			break
 		}
 		if err := s.SendMsg(&bookiepb.ReadBody{First: int64(i), Count: 1, Entries: ledger.AppendEntry(nil, entries[i])}); err != nil {
@@ -536,7 +541,9 @@ func (m *metaServer) Commit(_ context.Context, req *bookiepb.CommitRequest) (*bo
 	if what == loseAck {
 		return nil, status.Error(codes.Unavailable, "lost")
 	}
-	resp := &bookiepb.CommitResponse{Result: &bookiepb.Result{}, Versions: out.Versions, Revision: out.Revision, Failed: int32(out.Failed)}
+	resp := &bookiepb.CommitResponse{
+		Result: &bookiepb.Result{}, Versions: out.Versions, Revision: out.Revision, Failed: int32(out.Failed),
+	}
 	if out.Err != nil {
 		resp.Result.Code, resp.Result.Message = bookiepb.Code_BAD_VERSION, out.Err.Error()
 	}

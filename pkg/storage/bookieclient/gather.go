@@ -51,7 +51,8 @@ func (c *Client) gather(v *view, ch *choice) {
 	if len(twins) == 1 || rate >= crowdedRate {
 		return
 	}
-	if ch.twin = slices.Index(twins, ch.group); ch.open >= gatheredLedgers {
+	ch.twin = slices.Index(twins, ch.group)
+	if ch.open >= gatheredLedgers {
 		ch.twin = len(twins) + int(ch.open)
 	}
 	ch.busy, ch.open = loadGrade(rate/uint64(len(twins))), open/int64(len(twins))
@@ -83,7 +84,8 @@ func (s *stream) leavingLocked(twins int) (leaving []ledger.Mover) {
 			continue
 		}
 		s.openLedgers[id] = false
-		if s.decided++; twins > 1 && s.decided%twins != 1 {
+		s.decided++
+		if twins > 1 && s.decided%twins != 1 {
 			leaving = append(leaving, mover)
 		}
 	}

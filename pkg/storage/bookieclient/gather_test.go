@@ -50,7 +50,9 @@ func TestLedgersGather(t *testing.T) {
 		"each set of bookies gets its share": {func(*bookiepb.GroupStatus) {}, 40, 0, counts{1: 30, 4: 10}},
 		"not in a group to be avoided":       {func(*bookiepb.GroupStatus) {}, 40, 1, counts{2: 30, 4: 10}},
 		"not without a leader":               {func(g *bookiepb.GroupStatus) { g.Ready = g.Group != 1 }, 40, 0, counts{2: 30, 4: 10}},
-		"not at a high rate":                 {func(g *bookiepb.GroupStatus) { g.AppendRate = crowdedRate / 2 }, 40, 0, counts{1: 10, 2: 10, 3: 10, 4: 10}},
+		"not at a high rate": {
+			func(g *bookiepb.GroupStatus) { g.AppendRate = crowdedRate / 2 }, 40, 0, counts{1: 10, 2: 10, 3: 10, 4: 10},
+		},
 		"not very many":                      {func(*bookiepb.GroupStatus) {}, 2000, 0, counts{1: 500, 2: 500, 3: 500, 4: 500}},
 		"some load does not drive them away": {func(g *bookiepb.GroupStatus) { g.AppendRate = 1 << 20 }, 40, 0, counts{1: 30, 4: 10}},
 	} {

@@ -95,7 +95,8 @@ func (c *Client) observeStorage() (metric.Registration, error) {
 		return g
 	}
 	bookies := gauge("geminga.bookieclient.bookies", "{bookie}", "Bookies as this broker sees them: writable, read_only or silent.")
-	groups := gauge("geminga.bookieclient.groups", "{group}", "Ledger groups as this broker sees them: writable, read_only or leaderless.")
+	groups := gauge("geminga.bookieclient.groups", "{group}",
+		"Ledger groups as this broker sees them: writable, read_only or leaderless.")
 	writable := gauge("geminga.bookieclient.writable", "", "1 while this broker can create a ledger, else 0.")
 	if err := errors.Join(faults...); err != nil {
 		return nil, err

@@ -94,7 +94,8 @@ func (o *outages) observe(s Storage) {
 	switch now, _ := o.ofCreating(); {
 	case !o.logged && now.lasted(5*o.opts.StatusInterval):
 		o.logged = true
-		o.log.Warn("no ledger can be created: sends wait and topics do not open; both resume once the cause is fixed", "reason", now.reason)
+		o.log.Warn("no ledger can be created: sends wait and topics do not open; both resume once the cause is fixed",
+			"reason", now.reason)
 	case o.logged && now.reason == "":
 		o.logged = false
 		o.log.Info("ledgers can be created again")

@@ -45,7 +45,10 @@ func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 	choices := make([]choice, 0, len(v.ids))
 	for i, group := range v.ids {
 		g := v.groups[group]
-		ch := choice{group: group, health: unknownHealth, fragile: g.fragile, busy: loadGrade(g.rate), tieBreak: (i + int(uint64(id)%uint64(len(v.ids)))) % len(v.ids)}
+		ch := choice{
+			group: group, health: unknownHealth, fragile: g.fragile, busy: loadGrade(g.rate),
+			tieBreak: (i + int(uint64(id)%uint64(len(v.ids)))) % len(v.ids),
+		}
 		switch {
 		case g.readOnly, g.heard && g.readyAt.IsZero():
 			ch.health = broken // read-only or leaderless
@@ -67,7 +70,8 @@ func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 		choices = append(choices, ch)
 	}
 	slices.SortFunc(choices, func(a, b choice) int {
-		return cmp.Or(cmp.Compare(a.health, b.health), a.avoid-b.avoid, a.fragile-b.fragile, a.busy-b.busy, cmp.Compare(a.open, b.open), a.twin-b.twin, a.tieBreak-b.tieBreak)
+		return cmp.Or(cmp.Compare(a.health, b.health), a.avoid-b.avoid, a.fragile-b.fragile, a.busy-b.busy, cmp.Compare(a.open, b.open),
+			a.twin-b.twin, a.tieBreak-b.tieBreak)
 	})
 	groups := make([]ledger.GroupID, len(choices))
 	for i, ch := range choices {

@@ -38,9 +38,13 @@ func TestPlaceByLoad(t *testing.T) {
 				client.topology.setBookie(address, address)
 				client.topology.setGroup(metadata.GroupInfo{ID: id, Replicas: []string{"b1", "b2", "b3"}})
 				rate, ready := c.rates[id]
-				round[address] = &bookiepb.StatusResponse{BookieId: address, Address: address, ReadOnly: id == c.full, Groups: []*bookiepb.GroupStatus{
-					{Group: uint32(id), Ready: ready, AppendRate: rate, ReadOnly: id == c.tight}, {Group: uint32(id%3 + 1), AppendRate: 1 << 40}, // a follower's word does not count
-				}}
+				round[address] = &bookiepb.StatusResponse{BookieId: address, Address: address, ReadOnly: id == c.full,
+					Groups: []*bookiepb.GroupStatus{
+						// a follower's word does not count
+						{
+							Group: uint32(id), Ready: ready, AppendRate: rate, ReadOnly: id == c.tight,
+						}, {Group: uint32(id%3 + 1), AppendRate: 1 << 40},
+					}}
 			}
 			client.topology.setStatuses(time.Now(), round)
 			got := client.place(3, c.avoid)
@@ -59,10 +63,28 @@ func TestPlacePrefersReplicatedGroups(t *testing.T) {
 		down   ledger.GroupID
 		want   []ledger.GroupID
 	}{
-		{"the cluster has grown", []metadata.GroupInfo{{Replicas: []string{"c", "a", "b"}}, {Replicas: []string{"b", "a"}}, {Replicas: []string{"a"}}}, 0, []ledger.GroupID{1, 3, 2}},
-		{"the one with all replicas is down", []metadata.GroupInfo{{Replicas: []string{"c", "a", "b"}}, {Replicas: []string{"b", "a"}}, {Replicas: []string{"a"}}}, 1, []ledger.GroupID{3, 2, 1}},
-		{"one gets more and has them not yet", []metadata.GroupInfo{{Replicas: []string{"c", "a", "b"}}, {Replicas: []string{"b", "a"}}, {Replicas: []string{"a", "b", "c"}, Growing: []string{"b", "c"}}}, 0, []ledger.GroupID{1, 3, 2}},
-		{"five are as good as three", []metadata.GroupInfo{{Replicas: []string{"a", "b", "c", "d", "e"}}, {Replicas: []string{"a", "b", "c"}}, {Replicas: []string{"a", "b", "c"}}}, 0, []ledger.GroupID{3, 2, 1}},
+		{
+			"the cluster has grown", []metadata.GroupInfo{
+				{Replicas: []string{"c", "a", "b"}}, {Replicas: []string{"b", "a"}}, {Replicas: []string{"a"}},
+			}, 0, []ledger.GroupID{1, 3, 2},
+		},
+		{
+			"the one with all replicas is down", []metadata.GroupInfo{
+				{Replicas: []string{"c", "a", "b"}}, {Replicas: []string{"b", "a"}}, {Replicas: []string{"a"}},
+			}, 1, []ledger.GroupID{3, 2, 1},
+		},
+		{
+			"one gets more and has them not yet", []metadata.GroupInfo{
+				{Replicas: []string{"c", "a", "b"}}, {Replicas: []string{"b", "a"}}, {
+					Replicas: []string{"a", "b", "c"}, Growing: []string{"b", "c"},
+				},
+			}, 0, []ledger.GroupID{1, 3, 2},
+		},
+		{
+			"five are as good as three", []metadata.GroupInfo{
+				{Replicas: []string{"a", "b", "c", "d", "e"}}, {Replicas: []string{"a", "b", "c"}}, {Replicas: []string{"a", "b", "c"}},
+			}, 0, []ledger.GroupID{3, 2, 1},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			client := &Client{env: env{topology: newTopology(nil, time.Second)}}
@@ -73,7 +95,9 @@ func TestPlacePrefersReplicatedGroups(t *testing.T) {
 					client.topology.setBookie(id, id)
 				}
 				client.topology.setGroup(info)
-				status.Groups = append(status.Groups, &bookiepb.GroupStatus{Group: uint32(info.ID), Ready: info.ID != c.down, AppendRate: 1 << (40 - 4*i)})
+				status.Groups = append(status.Groups, &bookiepb.GroupStatus{
+					Group: uint32(info.ID), Ready: info.ID != c.down, AppendRate: 1 << (40 - 4*i),
+				})
 			}
 			client.topology.setStatuses(time.Now(), map[string]*bookiepb.StatusResponse{"a": status})
 			if got := client.place(1, 0); !slices.Equal(got, c.want) {

@@ -84,7 +84,8 @@ type writer struct {
 
 // removeFirst removes the oldest command, which has been acknowledged.
 func (w *writer) removeFirst(cmd *command) {
-	if w.first = cmd.next; w.first == nil {
+	w.first = cmd.next
+	if w.first == nil {
 		w.last = nil
 	}
 }

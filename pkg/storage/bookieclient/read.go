@@ -91,7 +91,8 @@ func (r *readState) pick(replicas []string, penalized *penalties) string {
 	r.attempts++
 	firstPass := r.attempts <= len(replicas)
 	leader := r.leader
-	r.leader, r.hinted = "", leader != "" && !r.hinted && (!firstPass || !penalized.has(leader)) // hints may be wrong: never follow two in a row
+	// hints may be wrong: never follow two in a row
+	r.leader, r.hinted = "", leader != "" && !r.hinted && (!firstPass || !penalized.has(leader))
 	if r.hinted {
 		return leader
 	}

@@ -19,11 +19,14 @@ func TestReadOfWhatIsGone(t *testing.T) {
 	f := newFakeCluster(t, 3, 1)
 	c := f.client(t, func(o *Options) { o.CallTimeout = time.Second })
 	ready(t, c, 1)
-	for code, want := range map[bookiepb.Code]error{bookiepb.Code_NO_ENTRY: ledger.ErrNoEntry, bookiepb.Code_NO_LEDGER: ledger.ErrNoLedger} {
+	for code, want := range map[bookiepb.Code]error{
+		bookiepb.Code_NO_ENTRY: ledger.ErrNoEntry, bookiepb.Code_NO_LEDGER: ledger.ErrNoLedger,
+	} {
 		for id := range ledger.ID(3) { // each begins with another replica
 			var asked atomic.Int64
 			f.setHooks(hooks{read: func(b *fakeBookie, _ *bookiepb.ReadRequest) bookiepb.Code {
-				if asked.Add(1); b.index == f.leaderOf(f.groups[1]) {
+				asked.Add(1)
+				if b.index == f.leaderOf(f.groups[1]) {
 					return code
 				}
 				return bookiepb.Code_BEHIND
@@ -82,8 +85,8 @@ func TestReadsTakeTurns(t *testing.T) {
 	})
 }
 
-// TestReadsSkipAFailedReplica: the replica that a ledger's reads begin with is dead, or does not answer. Reads that come one after
-// the other do not all wait for it.
+// TestReadsSkipAFailedReplica: the replica that a ledger's reads begin with is dead, or does not answer. Reads that come one
+// after the other do not all wait for it.
 func TestReadsSkipAFailedReplica(t *testing.T) {
 	for name, hangs := range map[string]bool{"dead": false, "hangs": true} {
 		t.Run(name, func(t *testing.T) {

@@ -48,7 +48,8 @@ func (r *relays) run() {
 }
 
 func (r *relays) choosePath(address string, p *path, heard bool, followers []string) (via string) {
-	if p.answered++; !r.probe(address, "") {
+	p.answered++
+	if !r.probe(address, "") {
 		p.answered = 0
 	}
 	switch {
@@ -73,11 +74,13 @@ func (r *relays) setPath(address string, p *path, via string) {
 	if via == "" {
 		r.log.Info("calls to a bookie are no longer relayed", "bookie", address)
 	} else {
-		r.log.Warn("a bookie answers only through another one, which now relays the calls: check the network", "bookie", address, "via", via)
+		r.log.Warn("a bookie answers only through another one, which now relays the calls: check the network",
+			"bookie", address, "via", via)
 	}
 }
 
-// probe reports whether a bookie answers. It uses a new connection, because an old one may be busy with reads or wait for TCP's backoff.
+// probe reports whether a bookie answers. It uses a new connection, because an old one may be busy with reads or wait for TCP's
+// backoff.
 func (r *relays) probe(address, via string) bool {
 	conn, err := r.conns.dial(address, via)
 	if err != nil {

@@ -53,7 +53,8 @@ func checkShortReads(t *testing.T, c *Client) (keys []readKey) {
 	t.Helper()
 	created := make(chan ledger.Ref, 1)
 	c.Create(1, 0, func(ref ledger.Ref, err error) {
-		if created <- ref; err != nil {
+		created <- ref
+		if err != nil {
 			t.Error(err)
 		}
 	})
@@ -70,7 +71,8 @@ func checkShortReads(t *testing.T, c *Client) (keys []readKey) {
 		answers.Add(1)
 		c.reader.shared.join(key, func(entries []ledger.Entry, err error) {
 			defer answers.Done()
-			if exists := key.ref == ref; exists != (len(entries) > 0) || len(entries) > 2 || !exists && !errors.Is(err, ledger.ErrNoLedger) {
+			exists := key.ref == ref
+			if exists != (len(entries) > 0) || len(entries) > 2 || !exists && !errors.Is(err, ledger.ErrNoLedger) {
 				t.Errorf("%v: %d entries, %v", key, len(entries), err)
 			}
 			for i, e := range entries {
@@ -122,17 +124,22 @@ func checkSharedCalls(t *testing.T, c *Client) {
 func TestOnlyShortReadsOfABurstWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := shortReads{reader: &reader{env: &env{}}}
-		s.batches.send = func(_ ledger.GroupID, keys []readKey, ended func()) { s.batched.Add(-int64(len(keys))); ended() }
+		s.batches.send = func(_ ledger.GroupID, keys []readKey, ended func()) {
+			s.batched.Add(-int64(len(keys)))
+			ended()
+		}
 		taken := func(reads int, confirmed ledger.EntryID, pause time.Duration) (n int) {
 			time.Sleep(time.Second)
 			for range reads {
-				if time.Sleep(pause); s.add(readKey{confirmed: confirmed}) {
+				time.Sleep(pause)
+				if s.add(readKey{confirmed: confirmed}) {
 					n++
 				}
 			}
 			return n
 		}
-		if slow, long, burst := taken(100, 0, burstWindow/4), taken(100, shortReadEntries, 0), taken(100, 0, 0); slow != 0 || long != 0 || burst != 100-burstReads {
+		slow, long, burst := taken(100, 0, burstWindow/4), taken(100, shortReadEntries, 0), taken(100, 0, 0)
+		if slow != 0 || long != 0 || burst != 100-burstReads {
 			t.Errorf("batched are %d slow, %d long and %d quick reads", slow, long, burst)
 		}
 	})

@@ -12,7 +12,8 @@ type readKey struct {
 	max              ledger.Limits
 }
 
-// sharedReads lets equal reads wait for one answer: after a change of owner, a topic's subscriptions often ask for the same entries.
+// sharedReads lets equal reads wait for one answer: after a change of owner, a topic's subscriptions often ask for the same
+// entries.
 type sharedReads struct {
 	mu      sync.Mutex
 	waiting map[readKey][]func([]ledger.Entry, error)

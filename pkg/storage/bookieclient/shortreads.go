@@ -20,7 +20,8 @@ const (
 )
 
 // shortReads lets the reads of a burst share requests: after a change of owner, each topic and each cursor reads a few entries.
-// A shared request is one try at the group's leader. A read that it leaves without entries starts again by itself, and so learns why.
+// A shared request is one try at the group's leader. A read that it leaves without entries starts again by itself, and so learns
+// why.
 type shortReads struct {
 	reader  *reader
 	queues  *callQueues

@@ -122,7 +122,8 @@ func groupState(id ledger.GroupID, v groupView, replicas []string, states map[st
 	switch {
 	case v.readyAt.IsZero():
 		g.State = Leaderless
-		g.Problem = fmt.Sprintf("%s has no leader: a majority of %s must run and reach each other", name, cmp.Or(strings.Join(g.Replicas, ", "), "its replicas"))
+		g.Problem = fmt.Sprintf("%s has no leader: a majority of %s must run and reach each other", name,
+			cmp.Or(strings.Join(g.Replicas, ", "), "its replicas"))
 	case v.readOnly && id != ledger.MetadataGroup: // a read-only bookie goes on writing metadata
 		g.State, g.Problem = ReadOnly, name+" takes no entries"
 	default:

@@ -41,7 +41,10 @@ func (c *Client) callContext(caller context.Context) (context.Context, context.C
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 	ctx, end := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(caller, func() { end(context.Cause(caller)) })
-	return ctx, func() { stop(); cancel() }
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // isRepeatable reports whether a transaction can be resent after an unknown outcome: it writes a key whose version it

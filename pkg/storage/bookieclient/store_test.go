@@ -76,7 +76,8 @@ func clientOfSilentLeader(t *testing.T, address string) *Client {
 		t.Fatal(err)
 	}
 	c := newClient(opts, m) // not Open: the client's own watches would give up on the leader too
-	if m.storage, err = c.observeStorage(); err != nil {
+	m.storage, err = c.observeStorage()
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Shutdown)

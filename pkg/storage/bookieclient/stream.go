@@ -79,7 +79,9 @@ func (c *Client) Append(ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryID
 }
 
 // enqueue reports false after Shutdown.
-func (s *stream) enqueue(ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryID, entries []ledger.Payload, waiter ledger.Waiter) bool {
+func (s *stream) enqueue(
+	ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryID, entries []ledger.Payload, waiter ledger.Waiter,
+) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended {

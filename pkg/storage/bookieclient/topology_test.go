@@ -13,9 +13,9 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// TestAllBookiesMoved: all bookies have other addresses after a restart, and of those that the client knows one leads to a bookie,
-// the name that it was given at the start, or none does, and somebody tells it of one. That one does not lead the metadata, where
-// the new addresses are.
+// TestAllBookiesMoved: all bookies have other addresses after a restart, and of those that the client knows one leads to a
+// bookie, the name that it was given at the start, or none does, and somebody tells it of one. That one does not lead the
+// metadata, where the new addresses are.
 func TestAllBookiesMoved(t *testing.T) {
 	t.Run("a name leads there", func(t *testing.T) { allMove(t, false) })
 	t.Run("it is told", func(t *testing.T) { allMove(t, true) })
@@ -61,8 +61,8 @@ func allMove(t *testing.T, told bool) {
 	})
 }
 
-// A bookie that gossip tells of has founded metadata of its own under the cluster's id, and leads them in a later term. The client does not
-// take them for those of its cluster: topics would be looked for where there are none.
+// A bookie that gossip tells of has founded metadata of its own under the cluster's id, and leads them in a later term. The
+// client does not take them for those of its cluster: topics would be looked for where there are none.
 func TestForeignLeaderIsIgnored(t *testing.T) {
 	top := newTopology([]string{"a:1"}, time.Minute)
 	top.setBookie("a", "a:1")
@@ -70,7 +70,9 @@ func TestForeignLeaderIsIgnored(t *testing.T) {
 	for id, term := range map[string]uint64{"a": 3, "x": 7} {
 		leads := []*bookiepb.GroupStatus{{Group: 1, Ready: true, Term: term, Replicas: []string{id}}}
 		round[id+":1"] = &bookiepb.StatusResponse{
-			BookieId: id, Address: id + ":1", Groups: leads, Metadata: &bookiepb.GroupStatus{Ready: true, Term: term, Replicas: []string{id}},
+			BookieId: id, Address: id + ":1", Groups: leads, Metadata: &bookiepb.GroupStatus{
+				Ready: true, Term: term, Replicas: []string{id},
+			},
 		}
 	}
 	top.setStatuses(time.Now(), round)
@@ -99,8 +101,8 @@ func TestAllBookiesWereReplaced(t *testing.T) {
 	}
 }
 
-// TestForeignBookieWhileOursIsDown: the only bookie starts again, and meanwhile one answers that has founded metadata of its own under the
-// cluster's id. The client waits for its own.
+// TestForeignBookieWhileOursIsDown: the only bookie starts again, and meanwhile one answers that has founded metadata of its own
+// under the cluster's id. The client waits for its own.
 func TestForeignBookieWhileOursIsDown(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ours, other := newFakeCluster(t, 1, ledger.MetadataGroup, 1), newFakeCluster(t, 2, ledger.MetadataGroup, 1)

@@ -117,6 +117,7 @@ func (c *Client) Strangers() error {
 	if addresses == nil {
 		return nil
 	}
-	return fmt.Errorf("only bookies of another cluster answer, at %s: if the cluster was wiped and created anew, restart this broker",
+	return fmt.Errorf(
+		"only bookies of another cluster answer, at %s: if the cluster was wiped and created anew, restart this broker",
 		strings.Join(*addresses, ", "))
 }

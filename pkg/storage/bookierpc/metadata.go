@@ -54,10 +54,11 @@ func (c Metadata) List(ctx context.Context, prefix string) ([]metadata.Item, err
 	var items []metadata.Item
 	for after, more := "", true; more; {
 		var page *bookiepb.ListResponse
-		err := c.askLeader(ctx, true, func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (_ *bookiepb.Result, err error) {
-			page, err = m.List(ctx, &bookiepb.ListRequest{Prefix: prefix, After: after}, o)
-			return page.GetResult(), err
-		})
+		err := c.askLeader(ctx, true,
+			func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (_ *bookiepb.Result, err error) {
+				page, err = m.List(ctx, &bookiepb.ListRequest{Prefix: prefix, After: after}, o)
+				return page.GetResult(), err
+			})
 		if err != nil {
 			return nil, fmt.Errorf("list %s: %w", prefix, err)
 		}
@@ -82,13 +83,14 @@ func (c Metadata) Commit(ctx context.Context, txn metadata.Txn, repeatable bool)
 	req := &bookiepb.CommitRequest{Txn: txn.Encode()}
 	var resp *bookiepb.CommitResponse
 	tries := 0 // that may have been applied
-	err := c.askLeader(ctx, repeatable, func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (_ *bookiepb.Result, err error) {
-		resp, err = m.Commit(ctx, req, o)
-		if err != nil || OutcomeOf(resp.GetResult().GetCode()).Verdict == Maybe {
-			tries++
-		}
-		return resp.GetResult(), err
-	})
+	err := c.askLeader(ctx, repeatable,
+		func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (_ *bookiepb.Result, err error) {
+			resp, err = m.Commit(ctx, req, o)
+			if err != nil || OutcomeOf(resp.GetResult().GetCode()).Verdict == Maybe {
+				tries++
+			}
+			return resp.GetResult(), err
+		})
 	switch {
 	case err == nil:
 		return metadata.Outcome{Failed: -1, Versions: resp.Versions, Revision: resp.Revision}, nil

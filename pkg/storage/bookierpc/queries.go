@@ -33,17 +33,19 @@ func (c Metadata) Query(ctx context.Context, queries []Query) ([]Answer, error) 
 		req.Others = append(req.Others, &bookiepb.Query{Key: q.Key, Prefix: q.Prefix})
 	}
 	var resp *bookiepb.GetResponse
-	err := c.askLeader(ctx, true, func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (_ *bookiepb.Result, err error) {
-		resp, err = m.Get(ctx, req, o)
-		return resp.GetResult(), err
-	})
+	err := c.askLeader(ctx, true,
+		func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (_ *bookiepb.Result, err error) {
+			resp, err = m.Get(ctx, req, o)
+			return resp.GetResult(), err
+		})
 	if n := len(resp.GetOthers()); err == nil && n != 0 && n != len(req.Others) {
 		err = fmt.Errorf("%w: %d answers to %d queries", ErrProtocol, n, len(req.Others))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read metadata: %w", err)
 	}
-	if answers[0].Complete = first == 1; answers[0].Complete && resp.GetItem().GetVersion() != 0 {
+	answers[0].Complete = first == 1
+	if answers[0].Complete && resp.GetItem().GetVersion() != 0 {
 		answers[0].Items = []metadata.Item{item(resp.GetItem())}
 	}
 	for i, got := range resp.GetOthers() {

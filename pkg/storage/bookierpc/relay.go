@@ -27,7 +27,8 @@ const (
 // RelayTo makes a connection to one bookie carry all calls to the bookie at address. instance returns its InstanceHeader.
 func RelayTo(address string, instance func(address string) string) []grpc.DialOption {
 	wrap := func(ctx context.Context, method string) context.Context {
-		return grpcmeta.AppendToOutgoingContext(ctx, relayToHeader, address, relayMethodHeader, method, bookiepb.InstanceHeader, instance(address))
+		return grpcmeta.AppendToOutgoingContext(ctx, relayToHeader, address, relayMethodHeader, method,
+			bookiepb.InstanceHeader, instance(address))
 	}
 	return []grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(func(

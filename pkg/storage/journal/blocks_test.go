@@ -16,7 +16,10 @@ const manyBlocks = 40*blockLen + 77
 // withLargeRecord returns a group whose record 4 is only in its file, and a count of the bytes read.
 func withLargeRecord(t *testing.T, mem *simdisk.Mem, pruned []Piece) (*Group, []byte, *atomic.Int64) {
 	fs, read := simdisk.NewInject(mem), new(atomic.Int64)
-	fs.FailIf(func(op simdisk.Op) bool { read.Add(op.To - op.From); return false }, vfs.ErrUnreadable)
+	fs.FailIf(func(op simdisk.Op) bool {
+		read.Add(op.To - op.From)
+		return false
+	}, vfs.ErrUnreadable)
 	j := mustOpen(t, testOptions(fs))
 	t.Cleanup(func() { mustClose(t, j) })
 	g, rec := j.Group(1), record(1, 4, manyBlocks)

@@ -102,8 +102,8 @@ func (g *Group) readDirect(index uint64, p Place) (RecordCopy, *sharedbuf.Buffer
 	return h.toCopy(record), buf
 }
 
-// lentRecords stands in for the page cache: a read often ends within a record, and the next begins there. A Place is never written
-// twice, so they cannot go stale.
+// lentRecords stands in for the page cache: a read often ends within a record, and the next begins there. A Place is never
+// written twice, so they cannot go stale.
 type lentRecords struct {
 	mu      sync.Mutex
 	records [maxLent]lentRecord

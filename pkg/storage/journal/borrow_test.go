@@ -36,7 +36,9 @@ func TestBorrowedBytesLastUntilTheirRelease(t *testing.T) {
 	for _, bulk := range []bool{false, true} {
 		for _, r := range records {
 			n := uint32(len(r.Data))
-			for _, p := range []Piece{{Offset: n / 2, Length: n / 9}, {Offset: 0, Length: n}, {Offset: n / 4, Length: n - n/4}, {Offset: 7, Length: 1}} {
+			for _, p := range []Piece{
+				{Offset: n / 2, Length: n / 9}, {Offset: 0, Length: n}, {Offset: n / 4, Length: n - n/4}, {Offset: 7, Length: 1},
+			} {
 				got, buf, err := g.BorrowPiece(r.Index, p, bulk)
 				must(t, err)
 				loans = append(loans, loan{got, r.Data[p.Offset:p.end()], buf})

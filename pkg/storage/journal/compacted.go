@@ -40,7 +40,8 @@ func (c *chunk) slot(index uint64) (int, bool) {
 
 func (c *chunk) mark(index uint64, there bool) {
 	low := index % chunkSpan
-	if bit := uint64(1) << (low % 64); there {
+	bit := uint64(1) << (low % 64)
+	if there {
 		c.present[low/64] |= bit
 	} else {
 		c.present[low/64] &^= bit

@@ -282,7 +282,8 @@ func matchesCompacted(g *Group, m *model, forgive func(error) bool) error {
 			switch {
 			case err == nil && (kept || may) && bytes.Equal(got, want[p.Offset:p.end()]):
 			case err == nil:
-				return fmt.Errorf("index %d (kept %t, released %t) reads %d bytes that are not those of generation %d", i, kept, may, len(got), gen)
+				return fmt.Errorf("index %d (kept %t, released %t) reads %d bytes that are not those of generation %d",
+					i, kept, may, len(got), gen)
 			case forgive != nil && forgive(err):
 			case err == ErrNotFound && (!kept || k.pruned && whole):
 			default:
@@ -351,7 +352,8 @@ func sweepFaults(t *testing.T, kind simdisk.OpKind, how string) {
 		err := faultyRun(t, w, testOptions(inject))
 		select {
 		case <-fault.Reached():
-			ahead := err == nil && summary.Load() || err == nil && kind != simdisk.OpWrite && kind != simdisk.OpSync // a segment that nobody came to need
+			// a segment that nobody came to need
+			ahead := err == nil && summary.Load() || err == nil && kind != simdisk.OpWrite && kind != simdisk.OpSync
 			if want := map[bool]error{true: ErrDeadline, false: simdisk.ErrInjected}[hang]; !ahead && !errors.Is(err, want) {
 				t.Fatalf("%d: %v, want %v", n, err, want)
 			}
@@ -516,8 +518,8 @@ func TestNoSync(t *testing.T) {
 	mustClose(t, j)
 }
 
-// TestStartFaultSweep has the n-th operation of a start fail, for every n. The start fails or does not; the next one finds all, every
-// other time after a loss of power.
+// TestStartFaultSweep has the n-th operation of a start fail, for every n. The start fails or does not; the next one finds all,
+// every other time after a loss of power.
 func TestStartFaultSweep(t *testing.T) {
 	t.Parallel()
 	for _, closed := range []bool{false, true} {

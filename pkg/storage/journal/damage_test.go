@@ -337,7 +337,8 @@ func deleteSpares(t *testing.T) {
 		return n
 	}
 	before := free()
-	broken := inject.FailIf(simdisk.Kinds(simdisk.OpRemove), vfs.ErrNoSpace) // file systems that write to new places may take room to remove
+	// file systems that write to new places may take room to remove
+	broken := inject.FailIf(simdisk.Kinds(simdisk.OpRemove), vfs.ErrNoSpace)
 	if _, err := j.DeleteSpares(); !errors.Is(err, vfs.ErrNoSpace) {
 		t.Error(err)
 	}
@@ -615,8 +616,8 @@ func TestMaxGroupWait(t *testing.T) {
 	})
 }
 
-// The head of the oldest segment only says where logs begin and end, and the next one says it again. Damage there costs no entry that was
-// moved into the segment before.
+// The head of the oldest segment only says where logs begin and end, and the next one says it again. Damage there costs no entry
+// that was moved into the segment before.
 func TestDamagedHeadCostsNothingThatWasMoved(t *testing.T) {
 	mem := simdisk.NewMem()
 	j := mustOpen(t, testOptions(mem))
@@ -661,8 +662,8 @@ func TestFirstRecordsOfAGroupAreLost(t *testing.T) {
 	}
 }
 
-// A group lost a batch, and nobody knows what was in it. When that is accepted all else that it holds is good again, in its log and out of
-// it, through more starts, and when segments in between are recycled; the other groups notice nothing.
+// A group lost a batch, and nobody knows what was in it. When that is accepted all else that it holds is good again, in its log
+// and out of it, through more starts, and when segments in between are recycled; the other groups notice nothing.
 func TestAcceptedLoss(t *testing.T) {
 	const lost = 59 // in the newest segment: the head of a later one would tell what there was
 	mem := simdisk.NewMem()

@@ -50,8 +50,8 @@ func (f scarceFile) Close() error {
 	return f.File.Close()
 }
 
-// A journal goes on with the descriptors that it has. While it has none to spare no segment can be begun, and calls are refused as on a
-// full disk.
+// A journal goes on with the descriptors that it has. While it has none to spare no segment can be begun, and calls are refused
+// as on a full disk.
 func TestTooManyOpenFiles(t *testing.T) {
 	for _, spare := range []bool{false, true} {
 		for left := range int64(4) {
@@ -92,8 +92,8 @@ func TestTooManyOpenFiles(t *testing.T) {
 	}
 }
 
-// The process has too many files open, or the disk does not read, when a start looks whether a segment that was prepared, and never begun, has
-// a summary. That does not make it one that was in use and is lost.
+// The process has too many files open, or the disk does not read, when a start looks whether a segment that was prepared, and
+// never begun, has a summary. That does not make it one that was in use and is lost.
 func TestTooManyOpenFilesAtAStart(t *testing.T) {
 	mem := simdisk.NewMem()
 	j := mustOpen(t, testOptions(mem))

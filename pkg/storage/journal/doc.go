@@ -113,7 +113,8 @@
 //     exists proves where its segment ended (TestEndThatIsGone).
 //   - Batches, heads included, must be contiguous: a summary stores no offsets (TestSummaryBehindHeadThatShrank).
 //   - Truncations in a recycled segment survive in the heads, as cuts (cut.go, TestCrashSweep, TestRandom).
-//   - The methods survey, used, identify and replay of recovery must not write, because Reader uses them (TestReaderAgreesWithRecovery).
+//   - The methods survey, used, identify and replay of recovery must not write, because Reader uses them
+//     (TestReaderAgreesWithRecovery).
 //   - ReadPiece may check only the blocks that it needs (blocks.go). Use ReadCopy to learn whether a record is whole.
 //   - Truncated records are gone, but compacted ones are kept. Compact only committed records.
 package journal

@@ -146,7 +146,8 @@ func TestStartWithinAQuota(t *testing.T) {
 	mustClose(t, j)
 }
 
-// A call that finds no room for a segment of its own size leaves the one that is ready to others: on a full disk it is all there is.
+// A call that finds no room for a segment of its own size leaves the one that is ready to others: on a full disk it is all there
+// is.
 func TestLargeCallLeavesThePreparedSegment(t *testing.T) {
 	mem := simdisk.NewMem()
 	j := mustOpen(t, testOptions(mem))
@@ -213,7 +214,10 @@ func TestOverwritingNeedsRoom(t *testing.T) {
 	for n, met := 0, true; met; n++ {
 		for _, last := range []int{1, 2, 5} {
 			mem, writes := simdisk.NewMem(), 0
-			refuses := func() bool { writes++; return writes > n && writes <= n+last }
+			refuses := func() bool {
+				writes++
+				return writes > n && writes <= n+last
+			}
 			o := testOptions(&elsewhere{mem, refuses})
 			j, err := Open(o)
 			for errors.Is(err, ErrNoSpace) {
@@ -244,8 +248,8 @@ func TestOverwritingNeedsRoom(t *testing.T) {
 	}
 }
 
-// A call that was refused for want of room leaves half of a batch, which the next one overwrites. If power is lost meanwhile, what is found
-// is never made of both.
+// A call that was refused for want of room leaves half of a batch, which the next one overwrites. If power is lost meanwhile,
+// what is found is never made of both.
 func TestRefusedBatchIsNotMixedWithTheNext(t *testing.T) {
 	const size = sectorSize - recordHeaderLen // so that the records begin where sectors do, but the first
 	recs := func(gen uint64, n int) []Record {
@@ -285,10 +289,14 @@ func TestRefusedBatchIsNotMixedWithTheNext(t *testing.T) {
 	}
 }
 
-// What concerns all groups may be asked for while the disk has no room for the head of the next segment. It is for the race detector.
+// What concerns all groups may be asked for while the disk has no room for the head of the next segment. It is for the race
+// detector.
 func TestUnsureWhileTheDiskIsFull(t *testing.T) {
 	writes := 0
-	j := mustOpen(t, testOptions(&elsewhere{simdisk.NewMem(), func() bool { writes++; return writes > 3 && writes%3 != 0 }}))
+	j := mustOpen(t, testOptions(&elsewhere{simdisk.NewMem(), func() bool {
+		writes++
+		return writes > 3 && writes%3 != 0
+	}}))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -206,7 +206,8 @@ func (s *shadow) truncate(from uint64) bool {
 		return false
 	}
 	s.dead = min(s.dead, max(from, s.first))
-	if s.last = from - 1; from <= s.first {
+	s.last = from - 1
+	if from <= s.first {
 		s.first, s.last = 0, 0
 	}
 	return true
@@ -216,7 +217,8 @@ func (s *shadow) compact(to uint64) bool {
 	if s.first == 0 || to < s.first {
 		return false
 	}
-	if s.first = to + 1; to >= s.last {
+	s.first = to + 1
+	if to >= s.last {
 		s.first, s.last = 0, 0
 	}
 	return true

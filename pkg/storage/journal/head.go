@@ -79,7 +79,9 @@ func (g *Group) encodeState(e *encoder, oldest uint64) int {
 		return 0
 	}
 	state := encodeState(g.staleBefore, g.cuts)
-	h := recordHeader{sum: dataSum(state, nil), group: g.id, kind: kindState, index: g.log.first, term: g.log.last(), stamp: int64(g.ops)}
+	h := recordHeader{
+		sum: dataSum(state, nil), group: g.id, kind: kindState, index: g.log.first, term: g.log.last(), stamp: int64(g.ops),
+	}
 	if g.lost != nil {
 		h.typ = stateLost
 	}

@@ -144,7 +144,9 @@ func (j *Journal) lockForRecovery() (*recovery, error) {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
 	j.lock = lock
-	return &recovery{opts: &j.opts, metrics: j.metrics, segs: j.segs, groups: j.groups, retries: retryBudget(j.opts.ReadRetryTime)}, nil
+	return &recovery{
+		opts: &j.opts, metrics: j.metrics, segs: j.segs, groups: j.groups, retries: retryBudget(j.opts.ReadRetryTime),
+	}, nil
 }
 
 // awaitWriter waits for the goroutines, unless a write hangs: then it returns at once.

@@ -12,12 +12,15 @@ import (
 	"geminga/pkg/testkit/simdisk"
 )
 
-// TestPassingFaultSweep has the n-th operation of a kind find no room, or no descriptor, for every n. The call at hand may be refused; the
-// journal goes on.
+// TestPassingFaultSweep has the n-th operation of a kind find no room, or no descriptor, for every n. The call at hand may be
+// refused; the journal goes on.
 func TestPassingFaultSweep(t *testing.T) {
 	t.Parallel()
 	faults := map[error][]simdisk.OpKind{
-		vfs.ErrNoSpace:     {simdisk.OpCreate, simdisk.OpRename, simdisk.OpSyncDir, simdisk.OpPreallocate, simdisk.OpWrite, simdisk.OpTruncate, simdisk.OpRemove},
+		vfs.ErrNoSpace: {
+			simdisk.OpCreate, simdisk.OpRename, simdisk.OpSyncDir, simdisk.OpPreallocate, simdisk.OpWrite,
+			simdisk.OpTruncate, simdisk.OpRemove,
+		},
 		vfs.ErrTooManyOpen: {simdisk.OpCreate, simdisk.OpOpen, simdisk.OpSyncDir},
 	}
 	for fault, kinds := range faults {

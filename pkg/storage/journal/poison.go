@@ -51,8 +51,10 @@ func (q *queue) expired() {
 	if q.armed == "" || time.Now().Before(q.due) {
 		return
 	}
-	if q.steps--; q.steps == 0 && q.opts.KeepWaiting != nil && q.opts.KeepWaiting() {
-		q.opts.Logger.Warn("the disk has not answered for journalWriteTimeoutSeconds; writes wait for it, since no other bookie can take over",
+	q.steps--
+	if q.steps == 0 && q.opts.KeepWaiting != nil && q.opts.KeepWaiting() {
+		q.opts.Logger.Warn(
+			"the disk has not answered for journalWriteTimeoutSeconds; writes wait for it, since no other bookie can take over",
 			"dir", q.opts.Dir, "operation", q.armed)
 		q.steps = deadlineSteps
 	}

@@ -12,8 +12,8 @@ import (
 	"geminga/pkg/testkit/simdisk"
 )
 
-// flaky is a disk on which files cannot be opened, made, named or removed now and then, while w.faults says so: nobody looks at the
-// journal then.
+// flaky is a disk on which files cannot be opened, made, named or removed now and then, while w.faults says so: nobody looks at
+// the journal then.
 func (w *random) flaky() vfs.FS {
 	rng := rand.New(rand.NewPCG(w.rng.Uint64(), 1)) // under the lock of the rules
 	often := 1 + w.rng.IntN(10)
@@ -24,11 +24,13 @@ func (w *random) flaky() vfs.FS {
 	inject := simdisk.NewInject(w.mem)
 	inject.FailIf(rule(simdisk.OpOpen, simdisk.OpCreate, simdisk.OpSyncDir), vfs.ErrTooManyOpen)
 	inject.FailIf(rule(simdisk.OpCreate, simdisk.OpRename, simdisk.OpPreallocate), vfs.ErrNoSpace)
-	inject.FailIf(rule(simdisk.OpRemove, simdisk.OpRename, simdisk.OpSyncDir, simdisk.OpSize, simdisk.OpTruncate, simdisk.OpClose), nil)
+	inject.FailIf(rule(simdisk.OpRemove, simdisk.OpRename, simdisk.OpSyncDir, simdisk.OpSize, simdisk.OpTruncate, simdisk.OpClose),
+		nil)
 	return inject
 }
 
-// faulty says whether an error is one that a bad disk explains. A file exists already if it could not be removed after another fault.
+// faulty says whether an error is one that a bad disk explains. A file exists already if it could not be removed after another
+// fault.
 func (w *random) faulty(err error) bool {
 	return w.bad && (errors.Is(err, ErrNoSpace) || errors.Is(err, vfs.ErrNoSpace) ||
 		errors.Is(err, vfs.ErrTooManyOpen) || errors.Is(err, simdisk.ErrInjected) || errors.Is(err, fs.ErrExist))

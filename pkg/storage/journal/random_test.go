@@ -153,7 +153,8 @@ func (w *random) fill() {
 	w.mem.SetCapacity(usedOf(w.t, w.mem) + room)
 }
 
-// open opens the journal, on a bad disk at the third try at the latest: with the room that it takes at least, and without a fault.
+// open opens the journal, on a bad disk at the third try at the latest: with the room that it takes at least, and without a
+// fault.
 func (w *random) open() {
 	for try := range 3 {
 		disk := w.disk()
@@ -164,7 +165,8 @@ func (w *random) open() {
 		w.faults.Store(true)
 		j, err := Open(w.options(disk))
 		w.faults.Store(false)
-		if w.j = j; err == nil {
+		w.j = j
+		if err == nil {
 			return
 		}
 		w.note("no start: %v", err)
@@ -330,7 +332,8 @@ func (w *random) found(states []models) bool {
 			err = w.misses(s)
 		}
 		if err == nil {
-			if w.groups = s; i > 0 {
+			w.groups = s
+			if i > 0 {
 				w.count.pending++
 			}
 			return w.settle()
@@ -551,7 +554,8 @@ func (w *random) burst() bool {
 		next := states[len(states)-1].clone()
 		id := w.group()
 		c := w.draw(id, next[id])
-		quiet[id] = quiet[id] && (c.r.kind == kindStable || c.r.kind == kindKeep && len(c.r.copies) > 0 && c.r.copies[0].from != Place{})
+		quiet[id] = quiet[id] &&
+			(c.r.kind == kindStable || c.r.kind == kindKeep && len(c.r.copies) > 0 && c.r.copies[0].from != Place{})
 		calls, states = append(calls, c), append(states, next)
 	}
 	w.faults.Store(true)
@@ -764,7 +768,8 @@ func (m *model) randomCompact(to uint64) {
 	if m.first == 0 || to < m.first {
 		return
 	}
-	if m.compact(min(to, m.last)); m.first > m.last {
+	m.compact(min(to, m.last))
+	if m.first > m.last {
 		m.first = 0
 	}
 }

@@ -35,7 +35,8 @@ func agrees(t *testing.T, name string, r *Reader, j *Journal) {
 	}
 	for _, info := range groups {
 		g := j.Group(info.ID)
-		if info.First != g.FirstIndex() || info.Last != g.LastIndex() || fmt.Sprint(info.Damage) != fmt.Sprint(g.Damaged()) && !willMeet(g, info.Damage) {
+		if info.First != g.FirstIndex() || info.Last != g.LastIndex() ||
+			fmt.Sprint(info.Damage) != fmt.Sprint(g.Damaged()) && !willMeet(g, info.Damage) {
 			t.Fatalf("%s: %+v, recovered [%d, %d] %v", name, info, g.FirstIndex(), g.LastIndex(), g.Damaged())
 		}
 		if info.Damage != nil && len(r.Damage()) == 0 {
@@ -147,7 +148,8 @@ func TestReaderSegments(t *testing.T) {
 			t.Errorf("only the newest has no end mark: %+v", s)
 		}
 	}
-	if sum != entries || live != int(last+1-first)+1 || first <= 1 || states[SegmentNewest] != 1 || states[SegmentRecyclable] == 0 || states[SegmentLive] == 0 ||
+	if sum != entries || live != int(last+1-first)+1 || first <= 1 || states[SegmentNewest] != 1 || states[SegmentRecyclable] == 0 ||
+		states[SegmentLive] == 0 ||
 		states[SegmentSpare]+states[SegmentUnused] == 0 {
 		t.Errorf("%d entries, %d visited, %d live, %v", sum, entries, live, states)
 	}
@@ -162,7 +164,8 @@ func TestReaderSegments(t *testing.T) {
 	r = mustRead(t, killed, nil)
 	defer r.Close()
 	newest := r.segment(p.Segment)
-	if newest.TornAt == 0 || newest.TornAt > p.Offset || len(r.Damage()) != 0 || r.Groups()[0].Last != last || r.Groups()[0].Compacted != live-6 {
+	if newest.TornAt == 0 || newest.TornAt > p.Offset || len(r.Damage()) != 0 || r.Groups()[0].Last != last ||
+		r.Groups()[0].Compacted != live-6 {
 		t.Errorf("a torn write: %+v, damage %v, %+v", newest, r.Damage(), r.Groups())
 	}
 }
@@ -224,7 +227,9 @@ func TestEndThatIsGone(t *testing.T) {
 		}
 	}
 	must(t, r.Close())
-	for _, left := range []int64{0, segmentHeaderLen, newest.Used / 2, newest.Used - 2*sectorSize, newest.Used - sectorSize, newest.Used} {
+	for _, left := range []int64{
+		0, segmentHeaderLen, newest.Used / 2, newest.Used - 2*sectorSize, newest.Used - sectorSize, newest.Used,
+	} {
 		mem, _ := built(t, true) // the same again
 		f, err := mem.Open(filepath.Join(testDir, segmentName(newest.Number)))
 		must(t, err)

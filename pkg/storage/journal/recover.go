@@ -140,7 +140,8 @@ func (rc *recovery) inspect(number uint64) (*file, error) {
 		return nil, fmt.Errorf("journal: open segment %d: %w", number, err)
 	}
 	defer handle.Close()
-	if f.size, err = handle.Size(); err != nil {
+	f.size, err = handle.Size()
+	if err != nil {
 		return nil, fmt.Errorf("journal: segment %d: %w", number, err)
 	}
 	if f.size > 1<<32 {
@@ -279,7 +280,9 @@ func (rc *recovery) identify(files []*file) error {
 
 // replay reads all segments, each once from front to back, and notes where they end.
 func (rc *recovery) replay(files []*file, w replayHooks) error {
-	r := &replay{groups: rc.groups.byID, new: rc.groups.newGroup, suspects: map[uint32]*suspicion{}, hooks: w, loseEnd: rc.opts.LoseEnd}
+	r := &replay{
+		groups: rc.groups.byID, new: rc.groups.newGroup, suspects: map[uint32]*suspicion{}, hooks: w, loseEnd: rc.opts.LoseEnd,
+	}
 	for i, f := range files {
 		var b bounds
 		if i+1 < len(files) {
@@ -290,7 +293,8 @@ func (rc *recovery) replay(files []*file, w replayHooks) error {
 			}
 		} else {
 			var err error
-			if b.least, err = rc.leastBatch(f); err != nil {
+			b.least, err = rc.leastBatch(f)
+			if err != nil {
 				return err
 			}
 		}
@@ -346,7 +350,8 @@ func (rc *recovery) replayFile(r *replay, f *file, b bounds) error {
 	r.device = &holedFile{File: handle, retries: &rc.retries}
 	r.reset(r.device, f.number, f.size)
 	err = r.segment(f, b)
-	if cerr := handle.Close(); err == nil {
+	cerr := handle.Close()
+	if err == nil {
 		err = cerr
 	}
 	if err == nil && r.clean && b.sealed && r.ended && r.hooks.sealed != nil {

@@ -83,12 +83,14 @@ type bounds struct {
 func (r *replay) segment(f *file, b bounds) error {
 	r.follow(f.number)
 	off, expected := int64(segmentHeaderLen), f.header.first
-	if r.clean = f.valid; r.clean {
+	r.clean = f.valid
+	if r.clean {
 		b, err := r.at(0, segmentHeaderLen)
 		if err != nil {
 			return err
 		}
-		if r.clean = len(b) == segmentHeaderLen; r.clean { // or the file was cut off in its header
+		r.clean = len(b) == segmentHeaderLen
+		if r.clean { // or the file was cut off in its header
 			r.sum.begin(b)
 		}
 	} else {
@@ -184,9 +186,9 @@ func (r *replay) torn(f *file, b bounds, off, end int64, number uint64) error {
 	return nil
 }
 
-// checkEndReadable returns an error if the newest segment ends in an unreadable range and has no summary. That may be a torn write,
-// or acknowledged votes and entries. Going on needs Options.LoseEnd, because a power loss may do this to several bookies at
-// once, which could then not rebuild from each other.
+// checkEndReadable returns an error if the newest segment ends in an unreadable range and has no summary. That may be a torn
+// write, or acknowledged votes and entries. Going on needs Options.LoseEnd, because a power loss may do this to several bookies
+// at once, which could then not rebuild from each other.
 func (r *replay) checkEndReadable(b bounds, from, to int64) error {
 	err := r.device.checkReadable(from, to)
 	if err == nil || b.sealed || b.least > 0 {
@@ -201,7 +203,8 @@ func (r *replay) checkEndReadable(b bounds, from, to int64) error {
 		r.hooks.damage(r.corrupt(from, "what was written last cannot be read"))
 		return nil
 	}
-	return fmt.Errorf("journal: the end of %s cannot be read, which may have been answered for: %w", segmentName(r.scanner.segment), err)
+	return fmt.Errorf("journal: the end of %s cannot be read, which may have been answered for: %w",
+		segmentName(r.scanner.segment), err)
 }
 
 // summarise adds the current batch to the segment's summary.

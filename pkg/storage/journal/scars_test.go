@@ -77,7 +77,8 @@ func (w *random) mended(states []models) bool {
 	return true
 }
 
-// hurt takes the newest segment away, has a page that cannot be read, flips a bit, makes nonsense of a page, or cuts a segment off that another one follows.
+// hurt takes the newest segment away, has a page that cannot be read, flips a bit, makes nonsense of a page, or cuts a segment
+// off that another one follows.
 func (w *random) hurt() {
 	all := regions(w.t, w.mem)
 	r := all[w.rng.IntN(len(all))]
@@ -192,8 +193,8 @@ func matchesScarred(g *Group, m *model) error {
 	return matchesCompacted(g, m, func(err error) bool { return errors.Is(err, ErrCorrupt) })
 }
 
-// A log that goes on below where it began, because records were lost in between, has nothing kept there: it would be counted for ever,
-// and its segment never recycled.
+// A log that goes on below where it began, because records were lost in between, has nothing kept there: it would be counted for
+// ever, and its segment never recycled.
 func TestLogGoesOnBelowItsBeginning(t *testing.T) {
 	var g Group
 	at := func(segment uint32, index uint64) place { return place{segment, uint32(index) * 100, 100} }

@@ -18,7 +18,10 @@ func scrubbed(t *testing.T, j *Journal) ([]CorruptError, int) {
 	entries := 0
 	_, err := j.Scrub(t.Context(), ScrubOptions{
 		Report: func(c *CorruptError) { damage = append(damage, *c) },
-		Visit:  func(uint32, *Record, Place) error { entries++; return nil },
+		Visit: func(uint32, *Record, Place) error {
+			entries++
+			return nil
+		},
 	})
 	must(t, err)
 	return damage, entries
@@ -93,14 +96,18 @@ func TestScrubRate(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		begun = time.Now()
-		if _, err := j.Scrub(ctx, ScrubOptions{BytesPerSecond: rate}); !errors.Is(err, context.DeadlineExceeded) || time.Since(begun) != time.Second {
+		if _, err := j.Scrub(ctx, ScrubOptions{BytesPerSecond: rate}); !errors.Is(err, context.DeadlineExceeded) ||
+			time.Since(begun) != time.Second {
 			t.Errorf("%v after %v", err, time.Since(begun))
 		}
 		broken := errors.New("unreadable sector")
 		second := segmentName(j.Segments()[1])
 		inject.FailIf(func(op simdisk.Op) bool { return op.Kind == simdisk.OpRead && op.Name == second }, broken)
 		seen := map[uint64]bool{}
-		_, err = j.Scrub(t.Context(), ScrubOptions{Visit: func(_ uint32, _ *Record, p Place) error { seen[p.Segment] = true; return nil }})
+		_, err = j.Scrub(t.Context(), ScrubOptions{Visit: func(_ uint32, _ *Record, p Place) error {
+			seen[p.Segment] = true
+			return nil
+		}})
 		if !errors.Is(err, broken) || len(seen) != 4 {
 			t.Errorf("%v, segments %v", err, seen)
 		}

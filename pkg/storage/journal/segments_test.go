@@ -168,7 +168,9 @@ func TestNoSpaceForNames(t *testing.T) {
 
 // A start gives up on a disk that hangs as well, wherever it changes what the last one left.
 func TestOpenHangs(t *testing.T) {
-	kinds := map[string]simdisk.OpKind{"write": simdisk.OpWrite, "sync": simdisk.OpSync, "truncate": simdisk.OpTruncate, "syncdir": simdisk.OpSyncDir}
+	kinds := map[string]simdisk.OpKind{
+		"write": simdisk.OpWrite, "sync": simdisk.OpSync, "truncate": simdisk.OpTruncate, "syncdir": simdisk.OpSyncDir,
+	}
 	for name, kind := range kinds {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -187,8 +189,8 @@ func TestOpenHangs(t *testing.T) {
 	}
 }
 
-// What a failed sync left in the page cache looks like what the disk has, and no later sync saves it. The next start has it, and so
-// has the one after a loss of power.
+// What a failed sync left in the page cache looks like what the disk has, and no later sync saves it. The next start has it, and
+// so has the one after a loss of power.
 func TestStartAfterAFailedSync(t *testing.T) {
 	for _, closing := range []bool{false, true} {
 		for _, filled := range []uint64{0, 1, 5, 12} {
@@ -225,8 +227,8 @@ func TestStartAfterAFailedSync(t *testing.T) {
 	}
 }
 
-// The recycled files of another journal have records that would be valid in the segments of this one. They are not taken over when a
-// journal is begun where nothing else is left of one.
+// The recycled files of another journal have records that would be valid in the segments of this one. They are not taken over
+// when a journal is begun where nothing else is left of one.
 func TestSparesOfAnotherJournal(t *testing.T) {
 	mem := simdisk.NewMem()
 	j := mustOpen(t, testOptions(mem))
@@ -253,7 +255,8 @@ func TestSparesOfAnotherJournal(t *testing.T) {
 		checkGroup(t, g, 1, last, 300)
 		after := mem.Crash(last)
 		mustClose(t, j)
-		if mem = after; last%2 == 0 {
+		mem = after
+		if last%2 == 0 {
 			removeSummaries(t, mem)
 		}
 	}

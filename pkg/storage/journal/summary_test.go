@@ -205,8 +205,8 @@ func TestSummaryBehindHeadThatShrank(t *testing.T) {
 	}
 }
 
-// The head of every segment repeats the bounds of all logs. To find them as they are costs a start nothing: with thousands of segments and
-// long logs it took minutes.
+// The head of every segment repeats the bounds of all logs. To find them as they are costs a start nothing: with thousands of
+// segments and long logs it took minutes.
 func TestHeadsDoNotCopyLogs(t *testing.T) {
 	var known table
 	for i := uint64(5); i < 10; i++ {

@@ -176,7 +176,8 @@ func TestExistsBesideABadSector(t *testing.T) {
 	names, err := mem.List(testDir)
 	must(t, err)
 	for _, name := range names {
-		if id, there, err := Exists(&badSector{FS: mem, path: filepath.Join(testDir, name)}, testDir); id != want || !there || err != nil {
+		if id, there, err := Exists(&badSector{FS: mem, path: filepath.Join(testDir, name)}, testDir); id != want ||
+			!there || err != nil {
 			t.Errorf("%s cannot be read: id %d of %d, there %t, %v", name, id, want, there, err)
 		}
 	}
@@ -249,8 +250,8 @@ func TestStartBesideASmallSegmentThatIsGone(t *testing.T) {
 	}
 }
 
-// stubborn is a disk that cannot write a part of one of its own sectors, which are larger than those of the journal: it would have to
-// read the rest.
+// stubborn is a disk that cannot write a part of one of its own sectors, which are larger than those of the journal: it would
+// have to read the rest.
 type stubborn struct {
 	vfs.FS
 	path string
@@ -434,8 +435,8 @@ func TestUnreadableFileIsNotRecycled(t *testing.T) {
 	must(t, j.Recycle(1))
 }
 
-// Nobody can tell whether a newest segment was ever in use that is shorter than what cannot be read, if the journal was not closed.
-// No bookie starts, and no tool fails.
+// Nobody can tell whether a newest segment was ever in use that is shorter than what cannot be read, if the journal was not
+// closed. No bookie starts, and no tool fails.
 func TestNewestSegmentIsUnreadable(t *testing.T) {
 	mem := simdisk.NewMem()
 	j := mustOpen(t, testOptions(mem))
@@ -478,8 +479,8 @@ func TestNewestSegmentIsUnreadable(t *testing.T) {
 	}
 }
 
-// The end of a closed journal is lost, or all of its newest segment, and the summary, which tells so, cannot be read for the moment. It is not
-// taken for what was never written.
+// The end of a closed journal is lost, or all of its newest segment, and the summary, which tells so, cannot be read for the
+// moment. It is not taken for what was never written.
 func TestLossThatIsNotToldNow(t *testing.T) {
 	for _, all := range []bool{false, true} {
 		mem := simdisk.NewMem()
@@ -547,8 +548,8 @@ func (f mendedFile) Truncate(size int64) error {
 	return err
 }
 
-// The power goes again while a journal starts whose end is lost. The next start knows of the loss, or does not begin either: votes and
-// entries that others count on may have been there.
+// The power goes again while a journal starts whose end is lost. The next start knows of the loss, or does not begin either:
+// votes and entries that others count on may have been there.
 func TestLostEndIsNotForgotten(t *testing.T) {
 	mem := simdisk.NewMem()
 	j := mustOpen(t, testOptions(mem))
@@ -588,8 +589,8 @@ func TestLostEndIsNotForgotten(t *testing.T) {
 	}
 }
 
-// What a closed journal ended with cannot be read, and the summary tells so, which is not durable. A start that knows does nothing by
-// which the next one, after a loss of power, would take the journal for whole.
+// What a closed journal ended with cannot be read, and the summary tells so, which is not durable. A start that knows does
+// nothing by which the next one, after a loss of power, would take the journal for whole.
 func TestLostEndAfterAStopIsNotCovered(t *testing.T) {
 	for after, started := int64(1), false; !started; after++ {
 		for seed := range uint64(8) {
@@ -621,8 +622,8 @@ func TestLostEndAfterAStopIsNotCovered(t *testing.T) {
 	}
 }
 
-// The file that was written last cannot be opened, for a moment or for good. A start that took it for one that was never in use would
-// give up what was answered for, votes included; so there is none, unless others have all of it.
+// The file that was written last cannot be opened, for a moment or for good. A start that took it for one that was never in use
+// would give up what was answered for, votes included; so there is none, unless others have all of it.
 func TestNewestFileIsNotOpened(t *testing.T) {
 	mem := simdisk.NewMem()
 	j := mustOpen(t, testOptions(mem))
@@ -681,8 +682,8 @@ func TestNewestFileIsNotOpened(t *testing.T) {
 	}
 }
 
-// The disk does not read a page for a while, or opens no file, and the journal is started meanwhile. What it had not read by then was lost for
-// good: votes, and entries.
+// The disk does not read a page for a while, or opens no file, and the journal is started meanwhile. What it had not read by then
+// was lost for good: votes, and entries.
 func TestStartWaitsForADiskThatDoesNotRead(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		mem := simdisk.NewMem()

@@ -118,7 +118,8 @@ func (w *writer) room() int64 {
 func (w *writer) fitting(reqs []*request) int {
 	size := int64(batchHeaderLen)
 	for n, r := range reqs {
-		if size += r.size; padded(size) > w.room() {
+		size += r.size
+		if padded(size) > w.room() {
 			return n
 		}
 	}

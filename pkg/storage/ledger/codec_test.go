@@ -51,7 +51,8 @@ func TestCommandsRoundTrip(t *testing.T) {
 // The bytes are a format: old logs must stay readable.
 func TestCommandBytes(t *testing.T) {
 	c := Command{Op: OpAppend, Ledger: 0x0102, Epoch: 3, First: 4, Count: 1, Body: AppendEntry(nil, []byte("abc"))}
-	want := "01" + "0000000000000102" + "0000000000000003" + "0000000000000004" + "00000001" + "0000000b" + "00000003" + "364b3fb7" + "616263"
+	want := "01" + "0000000000000102" + "0000000000000003" + "0000000000000004" + "00000001" + "0000000b" + "00000003" +
+		"364b3fb7" + "616263"
 	if got := fmt.Sprintf("%x", c.AppendTo(nil)); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

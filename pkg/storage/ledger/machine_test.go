@@ -57,7 +57,9 @@ func applyChecked(t testing.TB, m *Machine, c *Command) (Result, Change) {
 func parseCommand(t testing.TB, line string) Command {
 	t.Helper()
 	fields := strings.Fields(line)
-	c := Command{Op: map[string]Op{"create": OpCreate, "append": OpAppend, "fence": OpFence, "close": OpClose, "delete": OpDelete}[fields[0]]}
+	c := Command{
+		Op: map[string]Op{"create": OpCreate, "append": OpAppend, "fence": OpFence, "close": OpClose, "delete": OpDelete}[fields[0]],
+	}
 	scan := func(s, format string, to any) bool {
 		n, _ := fmt.Sscanf(s, format, to)
 		return n == 1

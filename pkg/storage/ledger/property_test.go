@@ -238,7 +238,9 @@ func TestAllReachableStates(t *testing.T) {
 	for epoch := range Epoch(4) {
 		for first := range EntryID(4) {
 			for count := 1; count <= 2; count++ {
-				alphabet = append(alphabet, Command{Op: OpAppend, Ledger: 1, Epoch: epoch, First: first, Count: count, Body: testBody(1, first, count, "")})
+				alphabet = append(alphabet, Command{
+					Op: OpAppend, Ledger: 1, Epoch: epoch, First: first, Count: count, Body: testBody(1, first, count, ""),
+				})
 			}
 		}
 		for last := NoEntry; last < 4; last++ {

@@ -136,7 +136,8 @@ func ParseTopicKey(key string) (tenant, namespace, domain, topic string, ok bool
 		return "", "", "", "", false
 	}
 	for i, p := range parts {
-		if parts[i], ok = Unescape(p); !ok {
+		parts[i], ok = Unescape(p)
+		if !ok {
 			return "", "", "", "", false
 		}
 	}

@@ -49,7 +49,8 @@ func TestMachineAgainstModel(t *testing.T) {
 			}
 			watcher.replay(events)
 			for _, ev := range events {
-				if id := fmt.Sprintf("%s@%d", ev.Key, ev.Version); ev.Version != 0 {
+				id := fmt.Sprintf("%s@%d", ev.Key, ev.Version)
+				if ev.Version != 0 {
 					if used[id] {
 						fail("%s repeats", id)
 					}

@@ -74,7 +74,8 @@ func (Disk) SyncDir(dir string) error {
 		return tooManyOpen(err)
 	}
 	err = f.Sync()
-	if cerr := f.Close(); err == nil {
+	cerr := f.Close()
+	if err == nil {
 		err = cerr
 	}
 	return noSpace(err)
@@ -185,8 +186,8 @@ func tooManyOpen(err error) error {
 // ReadAlign is the alignment of address, offset and length for ReadDirect, which suits every common device.
 const ReadAlign = 4096
 
-// ReadDirect reads past the page cache, and returns how many bytes it got. That is 0 if f or its file system cannot do it, and after
-// any error: the caller then uses ReadAt, which names the error.
+// ReadDirect reads past the page cache, and returns how many bytes it got. That is 0 if f or its file system cannot do it, and
+// after any error: the caller then uses ReadAt, which names the error.
 func ReadDirect(f File, p []byte, off int64) int {
 	if d, ok := f.(*diskFile); ok {
 		return d.direct.read(d.f, p, off)

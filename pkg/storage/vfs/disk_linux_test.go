@@ -13,7 +13,8 @@ import (
 // Whatever the system calls it when it cannot give back what was written, it has one name; what passes has not.
 func TestUnreadableHasOneName(t *testing.T) {
 	for _, errno := range []syscall.Errno{syscall.EIO, syscall.EUCLEAN, syscall.EBADMSG, syscall.ENODATA, syscall.EILSEQ} {
-		if err := unreadable(&fs.PathError{Op: "read", Path: "f", Err: errno}); !errors.Is(err, ErrUnreadable) || !errors.Is(err, errno) {
+		if err := unreadable(&fs.PathError{Op: "read", Path: "f", Err: errno}); !errors.Is(err, ErrUnreadable) ||
+			!errors.Is(err, errno) {
 			t.Errorf("%v", err)
 		}
 	}
@@ -24,8 +25,8 @@ func TestUnreadableHasOneName(t *testing.T) {
 	}
 }
 
-// File systems that pass on what another one says may name a size for fast transfers that is not that of a block: df does not multiply
-// with it either.
+// File systems that pass on what another one says may name a size for fast transfers that is not that of a block: df does not
+// multiply with it either.
 func TestFreeSpaceCountsBlocks(t *testing.T) {
 	for _, s := range []unix.Statfs_t{{Bavail: 10, Bsize: 1 << 20, Frsize: 4096}, {Bavail: 10, Bsize: 4096}} {
 		if got := available(&s); got != 40960 {

@@ -5,7 +5,8 @@ import "runtime"
 // Syncer writes to files and syncs them, for one goroutine.
 //
 // A daemon with little to do lowers its processors to one. Each blocking system call then makes Go's monitor thread wake, poll,
-// and hand the processor to another thread. So Syncer leaves both calls to a thread that the scheduler does not watch (decision 032).
+// and hand the processor to another thread. So Syncer leaves both calls to a thread that the scheduler does not watch (decision
+// 032).
 type Syncer struct {
 	// several says that the process began with more than one processor. One that has only one may be saturated, and would
 	// then notice the thread's answer up to 10 ms late.

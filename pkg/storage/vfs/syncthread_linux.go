@@ -52,11 +52,13 @@ type syncJob struct {
 func startSyncThread() *syncThread {
 	t := &syncThread{ended: make(chan struct{})}
 	var err error
-	if t.answers, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
+	t.answers, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
+	if err != nil {
 		return nil
 	}
 	t.poller = os.NewFile(uintptr(t.answers), "eventfd")
-	if t.raw, err = t.poller.SyscallConn(); err == nil {
+	t.raw, err = t.poller.SyscallConn()
+	if err == nil {
 		err = t.poller.SetReadDeadline(time.Time{}) // fails if Go's poller has refused it
 	}
 	if err == nil {

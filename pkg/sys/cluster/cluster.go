@@ -61,7 +61,8 @@ func Open(opts Options) (*Cluster, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.publish(nil)
 	c.lost.Store(&map[string]time.Time{})
-	if c.metrics, err = c.observeMembers(); err != nil {
+	c.metrics, err = c.observeMembers()
+	if err != nil {
 		c.cancel()
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
@@ -96,7 +97,8 @@ func (c *Cluster) config() (*memberlist.Config, error) {
 		config.BindAddr = "0.0.0.0"
 	}
 	if c.opts.Advertise != "" {
-		if config.AdvertiseAddr, config.AdvertisePort, err = resolve(c.opts.Advertise); err != nil {
+		config.AdvertiseAddr, config.AdvertisePort, err = resolve(c.opts.Advertise)
+		if err != nil {
 			return nil, err
 		}
 	}

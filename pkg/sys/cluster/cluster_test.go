@@ -34,7 +34,9 @@ func newGate(t *testing.T) *gate {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &gate{NodeAwareTransport: inner, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{})}
+	g := &gate{
+		NodeAwareTransport: inner, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}),
+	}
 	go g.pump()
 	return g
 }
@@ -268,7 +270,10 @@ func TestMetaLength(t *testing.T) {
 }
 
 func TestValidate(t *testing.T) {
-	bad := Options{Name: "a#b", Role: "cook", SettleTime: -1, Bind: "nowhere", Join: []string{"x"}, SecretKey: []byte("short"), ProbeInterval: 1, ProbeTimeout: 2}
+	bad := Options{
+		Name: "a#b", Role: "cook", SettleTime: -1, Bind: "nowhere", Join: []string{"x"}, SecretKey: []byte("short"),
+		ProbeInterval: 1, ProbeTimeout: 2,
+	}
 	bad.EnsureDefaults()
 	err := bad.Validate()
 	for _, want := range []string{"name", "role", "bind", "join", "cluster", "settle time", "secret key", "probe timeout"} {

@@ -75,7 +75,8 @@ func (c *Cluster) encrypt(config *memberlist.Config) error {
 	if err != nil {
 		return err
 	}
-	if config.Keyring, err = memberlist.NewKeyring(keys, keys[0]); err != nil {
+	config.Keyring, err = memberlist.NewKeyring(keys, keys[0])
+	if err != nil {
 		return err
 	}
 	if len(c.opts.SecretKey) == 0 {

@@ -31,7 +31,11 @@ func withKeys(t *testing.T, letters, secretKey string, ring Keyring) *Cluster {
 	}
 	c := open(t, o)
 	t.Cleanup(func() { // without taking leave of those who cannot hear it
-		c.once.Do(func() { c.cancel(); c.list.Shutdown(); c.wg.Wait() })
+		c.once.Do(func() {
+			c.cancel()
+			c.list.Shutdown()
+			c.wg.Wait()
+		})
 	})
 	return c
 }
@@ -78,7 +82,9 @@ func TestKeyringInARunningCluster(t *testing.T) {
 
 func TestKeyringRefusesBadFiles(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys")
-	for text, want := range map[string]string{"\n": "no key", "hush!": "key 1", "hush": "key 1", strings.Repeat("hush", 2000): "more than"} {
+	for text, want := range map[string]string{
+		"\n": "no key", "hush!": "key 1", "hush": "key 1", strings.Repeat("hush", 2000): "more than",
+	} {
 		certs.WriteFile(path, []byte(text), 0o600)
 		if _, err := ReadKeyring(path); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%.10q: %v", text, err)

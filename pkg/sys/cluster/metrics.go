@@ -38,7 +38,9 @@ func (d *departures) gone(role Role, alive []Member) (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id, at := range d.at {
-		if id.role == role && time.Since(at) <= lostFor && !slices.ContainsFunc(alive, func(m Member) bool { return m.Name == id.name }) {
+		if id.role == role && time.Since(at) <= lostFor && !slices.ContainsFunc(alive, func(m Member) bool {
+			return m.Name == id.name
+		}) {
 			n++
 		}
 	}
@@ -56,7 +58,8 @@ func (c *Cluster) observeMembers() (metric.Registration, error) {
 		for _, role := range []Role{Broker, Bookie} {
 			alive := WithRole(c.Members(), role)
 			for state, n := range map[string]int{"alive": len(alive), "gone": c.departures.gone(role, alive)} {
-				o.ObserveInt64(members, int64(n), metric.WithAttributes(attribute.String("role", string(role)), attribute.String("state", state)))
+				o.ObserveInt64(members, int64(n),
+					metric.WithAttributes(attribute.String("role", string(role)), attribute.String("state", state)))
 			}
 		}
 		return nil

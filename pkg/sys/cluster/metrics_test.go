@@ -25,7 +25,8 @@ func TestMembersAreCounted(t *testing.T) {
 		for _, p := range all.ScopeMetrics[0].Metrics[0].Data.(metricdata.Gauge[int64]).DataPoints {
 			got[p.Attributes.Encoded(attribute.DefaultEncoder())] = p.Value
 		}
-		if len(got) != 4 || got["role=broker,state=alive"] != 1 || got["role=bookie,state=alive"] != alive || got["role=bookie,state=gone"] != gone {
+		if len(got) != 4 || got["role=broker,state=alive"] != 1 || got["role=bookie,state=alive"] != alive ||
+			got["role=bookie,state=gone"] != gone {
 			t.Errorf("%v, want %d bookies alive and %d gone", got, alive, gone)
 		}
 	}

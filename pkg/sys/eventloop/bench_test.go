@@ -212,7 +212,8 @@ func BenchmarkPostToLoop(b *testing.B) {
 			var ping, pong eventloop.TaskFunc
 			ping = func() { y.Post(pong) }
 			pong = func() {
-				if n++; n == b.N {
+				n++
+				if n == b.N {
 					close(done)
 					return
 				}

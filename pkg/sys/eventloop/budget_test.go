@@ -32,7 +32,10 @@ func TestOutboundBudget(t *testing.T) {
 	loop := r.group.Loops()[0]
 	used := func() (n int) {
 		on(loop, func() {
-			loop.Conns(func(c *eventloop.Conn) bool { n += c.Outbound(); return true })
+			loop.Conns(func(c *eventloop.Conn) bool {
+				n += c.Outbound()
+				return true
+			})
 		})
 		return n
 	}

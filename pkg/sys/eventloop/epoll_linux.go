@@ -69,7 +69,8 @@ func newEpoll() (*epoll, error) {
 		_ = p.file.Close()
 		return nil, fmt.Errorf("epoll: not pollable: %w", err)
 	}
-	if p.raw, err = p.file.SyscallConn(); err != nil {
+	p.raw, err = p.file.SyscallConn()
+	if err != nil {
 		_ = p.file.Close()
 		return nil, fmt.Errorf("epoll: %w", err)
 	}
@@ -112,7 +113,8 @@ func (p *epoll) poll(l *Loop, block bool) {
 func (p *epoll) pollNow() int { return takeEvents(p.fd, p.events[:]) }
 
 func takeEvents(fd int, events []unix.EpollEvent) int {
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(fd), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(fd), uintptr(unsafe.Pointer(&events[0])),
+		uintptr(len(events)), 0, 0, 0)
 	if errno != 0 {
 		return 0
 	}

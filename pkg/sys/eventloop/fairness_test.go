@@ -41,7 +41,12 @@ func TestAcceptSpreads(t *testing.T) {
 			least, most := clients, 0
 			for _, l := range r.group.Loops() {
 				n := 0
-				on(l, func() { l.Conns(func(*eventloop.Conn) bool { n++; return true }) })
+				on(l, func() {
+					l.Conns(func(*eventloop.Conn) bool {
+						n++
+						return true
+					})
+				})
 				least, most = min(least, n), max(most, n)
 			}
 			if most-least > 2 { // two accept at the same time
@@ -107,7 +112,11 @@ func TestFirehose(t *testing.T) {
 	})
 	// While the loop stands still all of them send; then their turns are counted.
 	stand, begin := make(chan struct{}), make(chan struct{})
-	loop.Post(eventloop.TaskFunc(func() { close(stand); <-begin; counting.Store(true) }))
+	loop.Post(eventloop.TaskFunc(func() {
+		close(stand)
+		<-begin
+		counting.Store(true)
+	}))
 	<-stand
 	for _, c := range conns {
 		if _, err := c.Write(frame(10, 1)); err != nil {

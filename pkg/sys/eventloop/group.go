@@ -68,7 +68,8 @@ func New(h Handler, o Options) (*Group, error) {
 		g.loops = append(g.loops, l)
 	}
 	var err error
-	if g.metrics, err = newMetrics(g); err != nil {
+	g.metrics, err = newMetrics(g)
+	if err != nil {
 		for _, l := range g.loops {
 			l.poller.close()
 		}

@@ -12,7 +12,10 @@ import (
 // on runs f on the loop and waits for it.
 func on(l *eventloop.Loop, f func()) {
 	done := make(chan struct{})
-	l.Post(eventloop.TaskFunc(func() { f(); close(done) }))
+	l.Post(eventloop.TaskFunc(func() {
+		f()
+		close(done)
+	}))
 	<-done
 }
 

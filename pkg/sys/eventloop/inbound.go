@@ -230,7 +230,8 @@ func (s *sharedRoot) turnEnd(o *Options) {
 		return
 	}
 	if s.turnBytes < s.size/4 {
-		if s.quiet++; s.quiet >= quietTurns {
+		s.quiet++
+		if s.quiet >= quietTurns {
 			s.size, s.quiet = max(s.size/2, o.RootMin), 0
 		}
 	} else {

@@ -104,7 +104,10 @@ func TestPeerGoesWhilePaused(t *testing.T) {
 		}
 		for what, set := range map[string]func(h *echo){
 			"paused": func(h *echo) {
-				h.onFrame = func(c *eventloop.Conn, _ *eventloop.Root, _ []byte) (bool, error) { c.PauseRead(); return true, nil }
+				h.onFrame = func(c *eventloop.Conn, _ *eventloop.Root, _ []byte) (bool, error) {
+					c.PauseRead()
+					return true, nil
+				}
 			},
 			"held": func(h *echo) {
 				h.onFrame = func(c *eventloop.Conn, _ *eventloop.Root, _ []byte) (bool, error) {

@@ -324,7 +324,8 @@ func (l *Loop) finishClosing() {
 	closing := l.closing
 	l.closing, l.spare.closing = l.spare.closing, nil
 	for _, c := range closing {
-		if c.lingering = c.shouldLinger && !l.stopping && c.transport.closeWrite(); c.lingering {
+		c.lingering = c.shouldLinger && !l.stopping && c.transport.closeWrite()
+		if c.lingering {
 			c.releaseBuffers()
 		} else {
 			l.freeConn(c)

@@ -56,7 +56,8 @@ func newMetrics(g *Group) (*metrics, error) {
 	open := gauge("geminga.io.connections", "{connection}", "Open connections")
 	accepted := counter("geminga.io.connections.accepted", "{connection}", "Connections accepted")
 	rejected := counter("geminga.io.connections.rejected", "{connection}", "Connections refused at the limit")
-	handshakes := counter("geminga.tls.handshake.failures", "{handshake}", "TLS handshakes that failed on ports of the binary protocol")
+	handshakes := counter("geminga.tls.handshake.failures", "{handshake}",
+		"TLS handshakes that failed on ports of the binary protocol")
 	turns := counter("geminga.io.turns", "{turn}", "Turns of the I/O loops")
 	sleeps := counter("geminga.io.sleeps", "{sleep}", "Turns before which a loop slept")
 	in := counter("geminga.io.read", "By", "Bytes read from sockets")

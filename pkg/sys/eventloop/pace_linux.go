@@ -15,8 +15,8 @@ const (
 	maxEmptyPolls = 8
 )
 
-// pacer keeps a loop's paced sockets in an epoll of their own, where a packet wakes nobody. The timer is the kernel's, because Go's
-// are up to a millisecond late.
+// pacer keeps a loop's paced sockets in an epoll of their own, where a packet wakes nobody. The timer is the kernel's, because
+// Go's are up to a millisecond late.
 //
 // INVARIANT: the timer is set, or the loop's epoll watches the pacer's for one event. So no input waits longer than the pace.
 type pacer struct {
@@ -27,10 +27,12 @@ type pacer struct {
 
 func newPacer(loop int) (_ *pacer, err error) {
 	p := &pacer{loop: loop}
-	if p.sockets, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+	p.sockets, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
 		return nil, err
 	}
-	if p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK); err != nil {
+	p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK)
+	if err != nil {
 		return nil, errors.Join(err, unix.Close(p.sockets))
 	}
 	expiry := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: pacerSlot}
@@ -57,7 +59,8 @@ func (p *pacer) poll(l *Loop, on *epoll) {
 	for i := range n {
 		on.dispatch(l, &p.events[i])
 	}
-	if p.emptyPolls++; n > 0 {
+	p.emptyPolls++
+	if n > 0 {
 		p.emptyPolls = 0
 	}
 	if pace := l.group.Pace(); pace == 0 || on.unread || p.emptyPolls >= maxEmptyPolls || !p.setTimer(pace) {
@@ -68,7 +71,8 @@ func (p *pacer) poll(l *Loop, on *epoll) {
 // setTimer asks for the next multiple of pace, which is the same moment on all loops.
 func (p *pacer) setTimer(pace time.Duration) bool {
 	next := monotonic().Truncate(pace) + pace
-	return unix.TimerfdSettime(p.timer, unix.TFD_TIMER_ABSTIME, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(next))}, nil) == nil
+	return unix.TimerfdSettime(p.timer, unix.TFD_TIMER_ABSTIME,
+		&unix.ItimerSpec{Value: unix.NsecToTimespec(int64(next))}, nil) == nil
 }
 
 func monotonic() time.Duration {
@@ -83,12 +87,14 @@ func (s *socket) setPaced(paced bool) {
 		return
 	}
 	if p := s.poller; p.pacer == nil {
-		if p.pacer, _ = newPacer(p.fd); p.pacer == nil {
+		p.pacer, _ = newPacer(p.fd)
+		if p.pacer == nil {
 			return
 		}
 	}
 	from := s.epollFD()
-	if s.paced = paced; s.setInterest(s.interest, unix.EPOLL_CTL_ADD) != nil {
+	s.paced = paced
+	if s.setInterest(s.interest, unix.EPOLL_CTL_ADD) != nil {
 		s.paced = !paced
 		return
 	}

@@ -27,7 +27,10 @@ func TestOnlyPacedConnectionsWait(t *testing.T) {
 	paced, conn, other := r.dial(), <-opened, r.dial()
 	setPaced := func(on bool) {
 		done := make(chan struct{})
-		conn.Loop().Post(eventloop.TaskFunc(func() { conn.SetPaced(on); close(done) }))
+		conn.Loop().Post(eventloop.TaskFunc(func() {
+			conn.SetPaced(on)
+			close(done)
+		}))
 		<-done
 	}
 	setPaced(true)
@@ -45,7 +48,8 @@ func TestOnlyPacedConnectionsWait(t *testing.T) {
 		return h.frames.Load() == before+20
 	}
 	if !waits() { // a frame that ends with the turn's share leaves the loop looking for more, once
-		if expect(t, paced, frame(10, 3)); !waits() {
+		expect(t, paced, frame(10, 3))
+		if !waits() {
 			t.Fatal("the paced connection has not waited")
 		}
 	}

@@ -24,7 +24,8 @@ func TestNoAllocationOnceWarm(t *testing.T) {
 	if invariant.Enabled || raceEnabled {
 		t.Skip("pools are off or lossy in this build")
 	}
-	if k := kinds()[0]; defaultIsEpoll() {
+	k := kinds()[0]
+	if defaultIsEpoll() {
 		r := start(t, k, &echo{}, eventloop.Options{Loops: 1})
 		c := r.dial()
 		var out []byte
@@ -64,7 +65,10 @@ func TestOneWakeForManyPosts(t *testing.T) {
 			r := start(t, k, &echo{}, eventloop.Options{Loops: 1, TickInterval: time.Hour})
 			l := r.group.Loops()[0]
 			running, hold := make(chan struct{}), make(chan struct{})
-			l.Post(eventloop.TaskFunc(func() { close(running); <-hold }))
+			l.Post(eventloop.TaskFunc(func() {
+				close(running)
+				<-hold
+			}))
 			<-running
 			before := wakes.Load()
 			var ran int // loop-owned

@@ -31,7 +31,8 @@ func (r *readAhead) read(s *tlsSocket, b []byte) (n int, err error) {
 		}
 	}
 	n = copy(b, r.rest)
-	if r.rest = r.rest[n:]; len(r.rest) == 0 {
+	r.rest = r.rest[n:]
+	if len(r.rest) == 0 {
 		r.drop()
 	}
 	return n, r.err

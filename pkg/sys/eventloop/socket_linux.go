@@ -208,7 +208,8 @@ const longWrite = 256 << 10
 func (s *socket) writeSome(p *epoll) (n, offered int, errno syscall.Errno) {
 	segments := s.c.out.segments[s.c.out.head:]
 	if data := segments[0].data; len(segments) == 1 && len(data) <= longWrite { // sendto skips the checks of the file layer
-		r, _, e := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(s.fd), uintptr(unsafe.Pointer(&data[0])), uintptr(len(data)), unix.MSG_NOSIGNAL, 0, 0)
+		r, _, e := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(s.fd), uintptr(unsafe.Pointer(&data[0])), uintptr(len(data)),
+			unix.MSG_NOSIGNAL, 0, 0)
 		if e != unix.EINTR {
 			return int(r), len(data), e
 		}

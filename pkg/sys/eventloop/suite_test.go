@@ -171,7 +171,10 @@ func TestPauseStopsThePeer(t *testing.T) {
 			<-send(c, frame(1, 1))
 			expect(t, c, frame(1, 1))
 			done := make(chan struct{})
-			conn.Load().Loop().Post(eventloop.TaskFunc(func() { conn.Load().PauseRead(); close(done) }))
+			conn.Load().Loop().Post(eventloop.TaskFunc(func() {
+				conn.Load().PauseRead()
+				close(done)
+			}))
 			<-done
 		}
 		before := h.frames.Load()
@@ -195,7 +198,12 @@ func TestPauseStopsThePeer(t *testing.T) {
 func TestCloseInEveryCallback(t *testing.T) {
 	reason := errors.New("reason")
 	places := map[string]func(h *echo){
-		"opened": func(h *echo) { h.onOpened = func(c *eventloop.Conn) { c.Close(reason); c.Close(nil) } },
+		"opened": func(h *echo) {
+			h.onOpened = func(c *eventloop.Conn) {
+				c.Close(reason)
+				c.Close(nil)
+			}
+		},
 		"data": func(h *echo) {
 			h.onFrame = func(c *eventloop.Conn, root *eventloop.Root, f []byte) (bool, error) {
 				c.WriteRef(f, root)
@@ -208,14 +216,20 @@ func TestCloseInEveryCallback(t *testing.T) {
 		"turn end": func(h *echo) {
 			h.onTurnEnd = func(l *eventloop.Loop) {
 				if h.frames.Load() >= 5 {
-					l.Conns(func(c *eventloop.Conn) bool { c.Close(reason); return true })
+					l.Conns(func(c *eventloop.Conn) bool {
+						c.Close(reason)
+						return true
+					})
 				}
 			}
 		},
 		"tick": func(h *echo) {
 			h.onTick = func(l *eventloop.Loop) {
 				if h.frames.Load() >= 5 {
-					l.Conns(func(c *eventloop.Conn) bool { c.Close(reason); return true })
+					l.Conns(func(c *eventloop.Conn) bool {
+						c.Close(reason)
+						return true
+					})
 				}
 			}
 		},
@@ -370,7 +384,10 @@ func TestCloseWhilePosting(t *testing.T) {
 						pending.Add(1)
 						l.Post(eventloop.TaskFunc(func() {
 							pending.Add(-1)
-							l.Conns(func(c *eventloop.Conn) bool { c.Write([]byte("x")); return true })
+							l.Conns(func(c *eventloop.Conn) bool {
+								c.Write([]byte("x"))
+								return true
+							})
 						}))
 					}
 					runtime.Gosched()
@@ -425,7 +442,10 @@ func TestSlowReader(t *testing.T) {
 				t.Errorf("not writable at %d bytes", c.Outbound())
 			}
 		}
-		h.onFrame = func(c *eventloop.Conn, _ *eventloop.Root, _ []byte) (bool, error) { fill(c); return false, nil }
+		h.onFrame = func(c *eventloop.Conn, _ *eventloop.Root, _ []byte) (bool, error) {
+			fill(c)
+			return false, nil
+		}
 		h.onWritable = func(c *eventloop.Conn) {
 			writable.Add(1)
 			if c.Outbound() > 40_000 {
@@ -537,7 +557,10 @@ func TestConnectionLimit(t *testing.T) {
 func TestTickAndLastRead(t *testing.T) {
 	each(t, func(t *testing.T, k kind) {
 		var conn atomic.Pointer[eventloop.Conn]
-		h := &echo{onOpened: func(c *eventloop.Conn) { conn.Store(c); c.SetContext("state") }}
+		h := &echo{onOpened: func(c *eventloop.Conn) {
+			conn.Store(c)
+			c.SetContext("state")
+		}}
 		before := time.Now()
 		r := start(t, k, h, eventloop.Options{Loops: 1, TickInterval: 5 * time.Millisecond})
 		c := r.dial()

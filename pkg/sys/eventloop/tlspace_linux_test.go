@@ -48,7 +48,8 @@ func TestTLSInputThatMustNotWaitForThePace(t *testing.T) {
 		s := &server.socket
 		s.group.SetPace(100 * 365 * 24 * time.Hour) // a read that waits ends the test by its timeout
 		s.setPaced(tc.paced)
-		if s.mayPace = tc.mayPace; tc.arrived {
+		s.mayPace = tc.mayPace
+		if tc.arrived {
 			client.Write([]byte("x"))
 			s.ahead.prepare(s)
 			s.ahead.raw.Read(s.ahead.wait.hasInput)

@@ -19,7 +19,8 @@ type countedWrites struct {
 }
 
 func (c *countedWrites) Write(b []byte) (int, error) {
-	if c.writes++; c.held != nil {
+	c.writes++
+	if c.held != nil {
 		return c.held.Write(b)
 	}
 	return c.TCPConn.Write(b)
@@ -76,12 +77,14 @@ func TestTLSReadsManyRecordsWithFewAllocations(t *testing.T) {
 		extra = 0
 		for got := 0; got < messages*size; reads++ {
 			n, err := server.Read(in)
-			if got += n; err != nil {
+			got += n
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
 	})
-	if t.Logf("%d reads in %d rounds, %v allocations for %d messages", reads, rounds+1, allocations, messages); reads > 3*rounds || allocations > messages/5 {
+	t.Logf("%d reads in %d rounds, %v allocations for %d messages", reads, rounds+1, allocations, messages)
+	if reads > 3*rounds || allocations > messages/5 {
 		t.Fail()
 	}
 	if n := server.socket.group.LiveRoots(); n != 0 {

@@ -72,7 +72,8 @@ func TestATaskMayPostToItsOwnExecutor(t *testing.T) {
 	n := 0
 	var again func()
 	again = func() {
-		if n++; n == 100_000 {
+		n++
+		if n == 100_000 {
 			close(done)
 			return
 		}
@@ -163,7 +164,10 @@ func TestAssertCurrent(t *testing.T) {
 	e := executor.New("t")
 	defer e.Close()
 	done := make(chan struct{})
-	e.PostFunc(func() { e.AssertCurrent(); close(done) })
+	e.PostFunc(func() {
+		e.AssertCurrent()
+		close(done)
+	})
 	<-done
 	defer func() {
 		if (recover() != nil) != invariant.Enabled {
@@ -180,7 +184,8 @@ type counter struct {
 }
 
 func (c *counter) Run() {
-	if c.n++; c.n == c.want {
+	c.n++
+	if c.n == c.want {
 		close(c.done)
 	}
 }
@@ -232,7 +237,8 @@ func BenchmarkPingPong(b *testing.B) {
 	var ping, pong executor.Func
 	ping = func() { y.Post(pong) }
 	pong = func() {
-		if n++; n == b.N {
+		n++
+		if n == b.N {
 			close(done)
 			return
 		}

@@ -108,12 +108,18 @@ func (p *Pacer) run(j *Job, hold time.Duration) {
 			m.placed--
 		}
 	}
-	timer := time.AfterFunc(hold, func() { p.change(func() { vacate(); m.stuck++ }) })
+	timer := time.AfterFunc(hold, func() {
+		p.change(func() {
+			vacate()
+			m.stuck++
+		})
+	})
 	j.Start(func(err error) {
 		timer.Stop()
 		p.change(func() {
 			vacate()
-			if m.running--; err == nil {
+			m.running--
+			if err == nil {
 				p.succeededLocked(time.Since(began))
 			}
 		})

@@ -8,7 +8,9 @@ import (
 )
 
 func TestPacerFollowsWhatFinishes(t *testing.T) {
-	for each, want := range map[time.Duration][2]int{time.Millisecond: {256, 256}, 100 * time.Millisecond: {leastWindow, firstWindow - 1}} {
+	for each, want := range map[time.Duration][2]int{
+		time.Millisecond: {256, 256}, 100 * time.Millisecond: {leastWindow, firstWindow - 1},
+	} {
 		bubble.Test(t, func(t *testing.T) {
 			p := Pacer{PacerLimits: PacerLimits{256, 2 * time.Second}}
 			b := bubble.Bottleneck{Each: each}

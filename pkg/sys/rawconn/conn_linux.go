@@ -79,7 +79,8 @@ func (t *transfer) run(p []byte, whenReady func(func(uintptr) bool) error) (int,
 	defer t.mu.Unlock()
 	t.p, t.n, t.errno = p, 0, 0
 	err := whenReady(t.try)
-	if t.p = nil; err == nil && t.errno != 0 {
+	t.p = nil
+	if err == nil && t.errno != 0 {
 		err = t.errno
 	}
 	return t.n, err

@@ -41,7 +41,8 @@ func Number[T ~int | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint64](c *Codec, v *T
 
 // length never reads more than the number of bytes left, since every element takes one at least.
 func (c *Codec) length(n int) int {
-	if Number(c, &n); c.reading && (c.bad || n < 0 || n > len(c.B)) {
+	Number(c, &n)
+	if c.reading && (c.bad || n < 0 || n > len(c.B)) {
 		c.Fail()
 		return 0
 	}
@@ -55,7 +56,8 @@ func (c *Codec) take(n int) (b []byte) {
 
 // Bytes is a field of any length. What is read is a copy.
 func (c *Codec) Bytes(v *[]byte) {
-	if n := c.length(len(*v)); c.reading {
+	n := c.length(len(*v))
+	if c.reading {
 		*v = bytes.Clone(c.take(n))
 	} else {
 		c.B = append(c.B, *v...)
@@ -71,7 +73,8 @@ func (c *Codec) Texts(values ...*string) {
 
 // Text is a field that is a string, which need not be UTF-8.
 func (c *Codec) Text(v *string) {
-	if n := c.length(len(*v)); c.reading {
+	n := c.length(len(*v))
+	if c.reading {
 		*v = string(c.take(n))
 	} else {
 		c.B = append(c.B, *v...)
@@ -96,7 +99,8 @@ func (c *Codec) Flag(v *bool) {
 	if *v {
 		n = 1
 	}
-	if Number(c, &n); c.reading {
+	Number(c, &n)
+	if c.reading {
 		*v = n != 0
 	}
 }
@@ -104,14 +108,16 @@ func (c *Codec) Flag(v *bool) {
 // Time is a field in Unix milliseconds.
 func (c *Codec) Time(v *time.Time) {
 	ms := v.UnixMilli()
-	if Number(c, &ms); c.reading {
+	Number(c, &ms)
+	if c.reading {
 		*v = time.UnixMilli(ms)
 	}
 }
 
 // List is a field of any number of elements.
 func List[S ~[]T, T any](c *Codec, v *S, element func(*T)) {
-	if n := c.length(len(*v)); c.reading {
+	n := c.length(len(*v))
+	if c.reading {
 		*v = make(S, n)
 	}
 	for i := range *v {

@@ -64,7 +64,8 @@ func (cl *Client) Create(epoch ledger.Epoch, avoid ledger.GroupID, done func(led
 		out, events := c.meta.Apply(metadata.Txn{}.Then(metadata.Add(metadata.LedgerCounterKey, 1)))
 		c.notify(events)
 		ok := false
-		if ref.Group, ok = c.pickGroup(avoid); !ok {
+		ref.Group, ok = c.pickGroup(avoid)
+		if !ok {
 			err = ledger.ErrNoBookies
 		}
 		return func() {

@@ -235,7 +235,8 @@ func TestWatch(t *testing.T) {
 			}
 		})
 		l.expect(t, "/a/1@1=x true")
-		cl.Commit(metadata.Txn{}.Then(metadata.Delete("/a/1"), metadata.Put("/b", nil)), func(metadata.Outcome, error) { l.add("done") })
+		cl.Commit(metadata.Txn{}.Then(metadata.Delete("/a/1"), metadata.Put("/b", nil)),
+			func(metadata.Outcome, error) { l.add("done") })
 		l.expect(t, "/a/1@0= true; done")
 		cancel()
 		synctest.Wait()

@@ -28,7 +28,8 @@ func (c *Cluster) read(ref ledger.Ref, first, confirmed ledger.EntryID, limits l
 	case !ok:
 		return nil, ledger.ErrNoLedger
 	case first < 0 || first > confirmed || limits.Entries < 1:
-		return nil, fmt.Errorf("%w: read of %s from %d, confirmed %d, at most %d", ledger.ErrBadCommand, ref, first, confirmed, limits.Entries)
+		return nil, fmt.Errorf("%w: read of %s from %d, confirmed %d, at most %d", ledger.ErrBadCommand, ref, first,
+			confirmed, limits.Entries)
 	case first > st.Last:
 		return nil, ledger.ErrNoEntry
 	case g.damaged[ledger.Position{Ledger: ref.ID, Entry: first}]:

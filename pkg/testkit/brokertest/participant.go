@@ -22,7 +22,9 @@ func (p *Peer) PublishIn(id txn.ID, key, body string) *pulsarpb.MessageIdData {
 	}, []byte(body))
 	frame, bad := protocol.AppendPayloadFrame(nil, &pulsarpb.BaseCommand{
 		Type: pulsarpb.BaseCommand_SEND.Enum(),
-		Send: &pulsarpb.CommandSend{ProducerId: new(uint64(1)), SequenceId: sequence, TxnidMostBits: &id.Most, TxnidLeastBits: &id.Least},
+		Send: &pulsarpb.CommandSend{
+			ProducerId: new(uint64(1)), SequenceId: sequence, TxnidMostBits: &id.Most, TxnidLeastBits: &id.Least,
+		},
 	}, section)
 	Steps(p.T, err, nil, bad, nil)
 	p.Write(frame)

@@ -65,7 +65,8 @@ func StartOn(t testing.TB, cluster *bookietest.Cluster, change ...func(*Options)
 	}
 	s := &Broker{Pulsar: pulsar.New(o.Pulsar), Opened: time.Now()}
 	var err error
-	if s.Server, err = broker.Open(t.Context(), o.Options, append([]broker.Frontend{s.Pulsar}, o.Others...)...); err != nil {
+	s.Server, err = broker.Open(t.Context(), o.Options, append([]broker.Frontend{s.Pulsar}, o.Others...)...)
+	if err != nil {
 		t.Fatal(err)
 	}
 	s.now = *s.Options
@@ -104,7 +105,10 @@ type services struct {
 // Services returns them.
 func (s *Broker) Services() *services {
 	t, o := s.Topics, s.Owners
-	return &services{s.Catalog, t.Admin, t.Subscriptions, t.Messages, s.Balancer.Bundles, o.Brokers, o.Lookups, o.Listeners, s.Stats, s.Settings, s.Catalog.Namespaces, s.Catalog.Lists}
+	return &services{
+		s.Catalog, t.Admin, t.Subscriptions, t.Messages, s.Balancer.Bundles, o.Brokers, o.Lookups, o.Listeners, s.Stats, s.Settings,
+		s.Catalog.Namespaces, s.Catalog.Lists,
+	}
 }
 
 // Peer is a client that speaks in frames.
@@ -345,7 +349,9 @@ func (p *Peer) Receive() (*pulsarpb.CommandMessage, string) {
 }
 
 // Ack acknowledges and waits until it is durable.
-func (p *Peer) Ack(consumer uint64, kind pulsarpb.CommandAck_AckType, ids ...*pulsarpb.MessageIdData) *pulsarpb.CommandAckResponse {
+func (p *Peer) Ack(
+	consumer uint64, kind pulsarpb.CommandAck_AckType, ids ...*pulsarpb.MessageIdData,
+) *pulsarpb.CommandAckResponse {
 	p.T.Helper()
 	request := p.Id()
 	p.Send(&pulsarpb.BaseCommand{

@@ -51,7 +51,10 @@ func OnStage(t *testing.T, set func(*Options), f func(*Stage)) {
 		})
 		g.Peer = g.Join()
 		g.OnLoop(func() {
-			g.Broker.Ingress.Group.Loops()[0].Conns(func(c *eventloop.Conn) bool { g.Link = c.Context().(*ingress.Conn); return true })
+			g.Broker.Ingress.Group.Loops()[0].Conns(func(c *eventloop.Conn) bool {
+				g.Link = c.Context().(*ingress.Conn)
+				return true
+			})
 		})
 		f(g)
 		_ = g.Conn.Close()
@@ -70,7 +73,10 @@ func (g *Stage) Join() *Peer {
 
 func (g *Stage) OnLoop(f func()) {
 	done := make(chan struct{})
-	g.Broker.Ingress.Group.Loops()[0].Post(eventloop.TaskFunc(func() { f(); close(done) }))
+	g.Broker.Ingress.Group.Loops()[0].Post(eventloop.TaskFunc(func() {
+		f()
+		close(done)
+	}))
 	<-done
 }
 

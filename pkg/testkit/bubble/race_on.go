@@ -16,13 +16,15 @@ var bubbles struct { //nolint:gochecknoglobals // the number of processors belon
 func enter() (leave func()) {
 	bubbles.Lock()
 	defer bubbles.Unlock()
-	if bubbles.n++; bubbles.n == 1 {
+	bubbles.n++
+	if bubbles.n == 1 {
 		bubbles.processors = runtime.GOMAXPROCS(1)
 	}
 	return func() {
 		bubbles.Lock()
 		defer bubbles.Unlock()
-		if bubbles.n--; bubbles.n == 0 {
+		bubbles.n--
+		if bubbles.n == 0 {
 			runtime.GOMAXPROCS(bubbles.processors)
 		}
 	}

@@ -49,7 +49,9 @@ func Run(t *testing.T, f func(*Stage)) {
 			o.Authenticator, o.Authorization = authenticator, authz.Rules{Enabled: true, Superusers: []string{"root"}}
 		})
 		c, err := client.New(client.Options{
-			URL: g.Broker.Self().ServiceURL, Dial: func(context.Context, string) (net.Conn, error) { return g.Broker.Pulsar.DialInternal() },
+			URL: g.Broker.Self().ServiceURL, Dial: func(context.Context, string) (net.Conn, error) {
+				return g.Broker.Pulsar.DialInternal()
+			},
 		})
 		g.OK(err)
 		defer c.Close()
@@ -116,7 +118,8 @@ func (g *Stage) Stored(topic string) (all []*client.Message) {
 	g.OK(err)
 	for {
 		more, err := r.HasNext(g.Ctx)
-		if g.OK(err); !more {
+		g.OK(err)
+		if !more {
 			g.OK(r.Close(g.Ctx))
 			return all
 		}

@@ -36,7 +36,9 @@ func Batch(records []Record, change func(*kmsg.RecordBatch)) []byte {
 		MaxTimestamp: -1, NumRecords: int32(len(records)), LastOffsetDelta: int32(len(records) - 1),
 	}
 	for i, r := range records {
-		k := kmsg.Record{OffsetDelta: int32(i), TimestampDelta64: r.Timestamp - b.FirstTimestamp, Key: r.Key, Value: r.Value, Headers: r.Headers}
+		k := kmsg.Record{
+			OffsetDelta: int32(i), TimestampDelta64: r.Timestamp - b.FirstTimestamp, Key: r.Key, Value: r.Value, Headers: r.Headers,
+		}
 		k.Length = int32(len(k.AppendTo(nil)) - 1)
 		b.Records, b.MaxTimestamp = k.AppendTo(b.Records), max(b.MaxTimestamp, r.Timestamp)
 	}

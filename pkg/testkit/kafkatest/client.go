@@ -66,7 +66,8 @@ func (c *Client) Receive(req kmsg.Request) kmsg.Response {
 	if correlation <= c.answered || correlation > c.sent {
 		c.T.Fatalf("answer %d after answer %d", correlation, c.answered)
 	}
-	if c.answered = correlation; resp.IsFlexible() && kmsg.Key(req.Key()) != kmsg.ApiVersions {
+	c.answered = correlation
+	if resp.IsFlexible() && kmsg.Key(req.Key()) != kmsg.ApiVersions {
 		body = body[1:] // no tags
 	}
 	if err := resp.ReadFrom(body); err != nil {

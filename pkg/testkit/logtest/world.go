@@ -195,7 +195,10 @@ func (n *Node) LostErr() error {
 // On runs f on an executor and waits for it.
 func On(e *executor.Executor, f func()) {
 	ch := make(chan struct{})
-	e.PostFunc(func() { f(); close(ch) })
+	e.PostFunc(func() {
+		f()
+		close(ch)
+	})
 	<-ch
 }
 
@@ -317,7 +320,8 @@ func (n *Node) ReadAll(c *cursor.Cursor) []Done {
 	for failures := 0; ; {
 		got, err := n.Read(c, 7)
 		if err != nil {
-			if failures++; failures > 50 {
+			failures++
+			if failures > 50 {
 				n.W.T.Fatalf("read: %v", err)
 			}
 			Pass(50 * time.Millisecond) // virtual

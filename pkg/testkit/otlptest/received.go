@@ -92,7 +92,9 @@ func (r *Received) addLogs(of *logs.ResourceLogs) {
 	resource := texts(of.Resource.GetAttributes())
 	for _, scope := range of.ScopeLogs {
 		for _, l := range scope.LogRecords {
-			r.Logs = append(r.Logs, Log{resource, texts(l.Attributes), l.Body.GetStringValue(), l.SeverityText, hex.EncodeToString(l.TraceId)})
+			r.Logs = append(r.Logs, Log{
+				resource, texts(l.Attributes), l.Body.GetStringValue(), l.SeverityText, hex.EncodeToString(l.TraceId),
+			})
 		}
 	}
 }

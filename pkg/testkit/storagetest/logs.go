@@ -30,7 +30,9 @@ const SegmentSize = 64 << 10
 // OpenJournal opens a journal that closes with the test.
 func OpenJournal(t *testing.T, fs vfs.FS) *journal.Journal {
 	t.Helper()
-	j, err := journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: 1 << 20, SyncData: true, WriteDeadline: time.Second, TailSize: TailSize})
+	j, err := journal.Open(journal.Options{
+		Dir: "/j", FS: fs, SegmentSize: 1 << 20, SyncData: true, WriteDeadline: time.Second, TailSize: TailSize,
+	})
 	must(t, err)
 	t.Cleanup(func() { _ = j.Close() })
 	return j
@@ -151,7 +153,9 @@ func Servers(text string) (servers []raft.Server) {
 
 // WriteSnapshot stores a state as a snapshot of the voters a and b.
 func WriteSnapshot(s raft.SnapshotStore, state raft.FSMSnapshot, index, term uint64) error {
-	sink, err := s.Create(1, index, term, raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}, 1, nil)
+	sink, err := s.Create(1, index, term, raft.Configuration{
+		Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}},
+	}, 1, nil)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,8 @@ func (d Driver) Fit(s *scenario.Scenario) (string, error) {
 	case s.Type != "Key_Shared" && s.Consumers > 1:
 		return "", fmt.Errorf("partitions stand in for Key_Shared only, not for %s", s.Type)
 	}
-	note := "A fixed partition for each consumer, acks=all, flush.messages=1: it syncs every write, which costs far more than Kafka's default."
+	note := "A fixed partition for each consumer, acks=all, flush.messages=1: it syncs every write, which costs far more " +
+		"than Kafka's default."
 	if d.Unsynced {
 		note = "A fixed partition for each consumer, acks=all. It confirms what is only in the page cache, which is Kafka's default."
 	}
@@ -48,7 +49,9 @@ func (d Driver) Fit(s *scenario.Scenario) (string, error) {
 
 // Session implements driver.Driver.
 func (d Driver) Session(a driver.Address, s *scenario.Scenario) driver.Session {
-	return &session{seeds: kgo.SeedBrokers(strings.Split(strings.TrimPrefix(a.URL, "kafka://"), ",")...), load: s, unsynced: d.Unsynced}
+	return &session{
+		seeds: kgo.SeedBrokers(strings.Split(strings.TrimPrefix(a.URL, "kafka://"), ",")...), load: s, unsynced: d.Unsynced,
+	}
 }
 
 type session struct {
@@ -74,7 +77,9 @@ func (s *session) Open(ctx context.Context) (string, error) {
 	}
 	s.admin, s.groups = kadm.NewClient(c), driver.TopicNames(s.load.Subscriptions+len(s.load.Join))
 	copies := s.load.Cluster.Copies()
-	settings := map[string]*string{"max.message.bytes": new(fmt.Sprint(maxBatchBytes)), "min.insync.replicas": new(fmt.Sprint(copies/2 + 1))}
+	settings := map[string]*string{
+		"max.message.bytes": new(fmt.Sprint(maxBatchBytes)), "min.insync.replicas": new(fmt.Sprint(copies/2 + 1)),
+	}
 	if !s.unsynced {
 		settings["flush.messages"] = new("1")
 	}
@@ -93,7 +98,8 @@ func (s *session) Open(ctx context.Context) (string, error) {
 	}
 	for range s.load.Clients() {
 		c, err := s.connect(kgo.ProducerLinger(linger), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.WithHooks(s),
-			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(maxBatchBytes), kgo.MaxBufferedRecords(s.load.Window+1))
+			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(maxBatchBytes),
+			kgo.MaxBufferedRecords(s.load.Window+1))
 		if err != nil {
 			return "", err
 		}

@@ -58,7 +58,8 @@ func (s *session) Open(ctx context.Context) (version string, err error) {
 		return "", err
 	}
 	if s.load.Schema {
-		if s.schema, err = pulsar.NewAvroSchemaWithValidation(check.AvroSchema(s.load.Size), nil); err != nil {
+		s.schema, err = pulsar.NewAvroSchemaWithValidation(check.AvroSchema(s.load.Size), nil)
+		if err != nil {
 			return "", err
 		}
 	}

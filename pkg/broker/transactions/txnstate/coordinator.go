@@ -46,7 +46,8 @@ type transaction struct {
 type tally map[string]int
 
 func (t tally) add(role string, n int) {
-	if t[role] += n; t[role] == 0 {
+	t[role] += n
+	if t[role] == 0 {
 		delete(t, role)
 	}
 }
@@ -56,7 +57,8 @@ func New(index int, opts Options, random func() uint64) *Coordinator {
 	opts.EnsureDefaults()
 	return &Coordinator{
 		index: index, opts: opts, random: random, transactions: map[uint64]*transaction{}, byProducer: map[int64]*transaction{},
-		producers: map[string]*producer{}, producerIDs: map[int64]*producer{}, outcomes: outcomes{}, openOf: tally{}, producersOf: tally{},
+		producers: map[string]*producer{}, producerIDs: map[int64]*producer{}, outcomes: outcomes{}, openOf: tally{},
+		producersOf: tally{},
 	}
 }
 
@@ -129,7 +131,8 @@ func (c *Coordinator) Finish(now time.Time, serial uint64) {
 	urgent := c.urgent
 	c.change(&finished{serial})
 	c.urgent, c.due = urgent, earlier(c.due, now.Add(finishDelay))
-	if c.finishes++; c.finishes%pruneEvery == 0 {
+	c.finishes++
+	if c.finishes%pruneEvery == 0 {
 		c.outcomes.prune(now, c.serial)
 	}
 }

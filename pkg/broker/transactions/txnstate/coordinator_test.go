@@ -92,7 +92,8 @@ func TestTheLastEpochBringsANewID(t *testing.T) {
 		if ended := finishAll(c)[0]; ended.Producer != s.Producer || int(ended.MarkerEpoch) != int(s.Producer.Epoch)+1 {
 			t.Fatal(ended)
 		}
-		if again, _ := c.EndEpoch(start, s, true); again != next || next.ID != first && (s.Producer.Epoch != math.MaxInt16-1 || next.Epoch != 0) {
+		again, _ := c.EndEpoch(start, s, true)
+		if again != next || next.ID != first && (s.Producer.Epoch != math.MaxInt16-1 || next.Epoch != 0) {
 			t.Fatal(s.Producer, next, again)
 		}
 		s.Producer = next
@@ -109,7 +110,8 @@ func TestWhatARoleHasBegunIsItsOwn(t *testing.T) {
 	want(t, c.Extend(start, s, topic), ErrOtherRole)
 	want(t, c.EndInEpoch(start, s, true), ErrOtherRole)
 	want(t, errorOf(c.EndEpoch(start, s, true)), ErrOtherRole)
-	want(t, errorOf(c.Verify(start, Question{Participant: topic[0].Participant, Producer: s.Producer, Add: true, Writer: bob})), ErrOtherRole)
+	want(t, errorOf(c.Verify(start, Question{Participant: topic[0].Participant, Producer: s.Producer, Add: true, Writer: bob})),
+		ErrOtherRole)
 	want(t, errorOf(c.Producer(bob, "id")), ErrOtherRole)
 	if len(c.Producers(bob)) != 0 || len(c.Producers(Caller{Superuser: true})) != 1 {
 		t.Fatal("the lists are wrong")

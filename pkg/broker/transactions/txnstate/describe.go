@@ -2,8 +2,8 @@ package txnstate
 
 import "time"
 
-// Describe returns a transaction that has not finished. Of one of Pulsar's that has, it returns the status, cause and owner for as
-// long as they are kept.
+// Describe returns a transaction that has not finished. Of one of Pulsar's that has, it returns the status, cause and owner for
+// as long as they are kept.
 func (c *Coordinator) Describe(serial uint64) (Transaction, bool) {
 	if t := c.transactions[serial]; t != nil {
 		return t.Transaction, true

@@ -1,6 +1,6 @@
-// Package txnstate is the state machine of one transaction coordinator, for Pulsar's clients and for Kafka's. It has no I/O, clock
-// or goroutines. Callers pass the time, call Tick when Due says so, and store what Changes returns before they pass on an answer
-// or tell a participant of a decision.
+// Package txnstate is the state machine of one transaction coordinator, for Pulsar's clients and for Kafka's. It has no I/O,
+// clock or goroutines. Callers pass the time, call Tick when Due says so, and store what Changes returns before they pass on an
+// answer or tell a participant of a decision.
 //
 //	          ┌─ commit ──────────────────▶ Committing ─┐ Decided: the caller tells every participant,
 //	Open ─────┤                                         ├─ and then calls Finish ─▶ Committed or Aborted

@@ -73,7 +73,8 @@ func (c *Coordinator) abortForInit(now time.Time, p *producer, sameClient bool) 
 
 func (c *Coordinator) firstInit(now time.Time, s Session, timeout time.Duration) (Producer, error) {
 	if most := c.opts.MaxProducers; most > 0 && c.producersOf[s.Role] >= most {
-		return NoProducer(), fmt.Errorf("%w: the role has %d transactional ids on this coordinator (kafkaMaxTransactionalIdsPerCoordinator)", ErrLimit, most)
+		return NoProducer(), fmt.Errorf(
+			"%w: the role has %d transactional ids on this coordinator (kafkaMaxTransactionalIdsPerCoordinator)", ErrLimit, most)
 	}
 	p := producer{name: s.TransactionalID, owner: s.Role, current: c.newProducer(), previous: s.Producer, timeout: timeout}
 	c.put(now, p)
@@ -152,7 +153,9 @@ func (c *Coordinator) extend(now time.Time, p *producer, s Session, members []Me
 	}
 	err := checkMembers(t, members)
 	if err == nil && t == nil {
-		t, err = c.begin(Transaction{Owner: p.owner, Opened: now, Deadline: now.Add(p.timeout), TransactionalID: p.name, Producer: p.current})
+		t, err = c.begin(Transaction{
+			Owner: p.owner, Opened: now, Deadline: now.Add(p.timeout), TransactionalID: p.name, Producer: p.current,
+		})
 		if err == nil {
 			t.begunOn = s.Connected
 		}

@@ -129,7 +129,8 @@ func (w *world) kafkaStep() {
 		}
 	default:
 		if p, err := w.c.EndEpoch(w.now, s, commit); w.count("end epoch", err) {
-			if w.gave(s, p); open {
+			w.gave(s, p)
+			if open {
 				w.begun[before.Serial].outcome = outcome(commit)
 			}
 		}
@@ -155,7 +156,8 @@ func (w *world) extend(s Session, newest bool) {
 	}
 	w.noteBegun()
 	p := w.begun[w.c.byProducer[s.Producer.ID].Serial]
-	if p.members = append(p.members, m.Participant); p.outcome != Empty {
+	p.members = append(p.members, m.Participant)
+	if p.outcome != Empty {
 		w.t.Fatalf("%+v has a participant that came after its decision", p)
 	}
 }
@@ -268,14 +270,18 @@ func TestRandomRequestsWithCrashes(t *testing.T) {
 			w.c = w.replay()
 			for range 500 {
 				w.step()
-				if w.store(); seed%2 == 0 || w.rnd.IntN(30) == 0 { // half of the seeds crash after each step
+				w.store()
+				if seed%2 == 0 || w.rnd.IntN(30) == 0 { // half of the seeds crash after each step
 					w.crash()
 				}
 			}
 			w.drain()
 		})
 	}
-	for _, what := range []string{"begin", "add", "end", "init", "extend", "end in epoch", "end epoch", "aborted by timeout", "aborted by fenced", "aborted by admin"} {
+	for _, what := range []string{
+		"begin", "add", "end", "init", "extend", "end in epoch", "end epoch", "aborted by timeout",
+		"aborted by fenced", "aborted by admin",
+	} {
 		if counts[what] < 20 {
 			t.Errorf("%q has happened only %d times", what, counts[what])
 		}
@@ -289,14 +295,16 @@ func (w *world) drain() {
 			w.c.Finish(w.now, serial)
 		}
 		clear(w.ending)
-		if w.now = w.now.Add(time.Minute); i > 100 {
+		w.now = w.now.Add(time.Minute)
+		if i > 100 {
 			w.t.Fatal("the coordinator does not come to rest")
 		}
 		w.c.Tick(w.now)
 		w.store()
 	}
 	c := w.replay()
-	if n := len(c.transactions) + len(c.byProducer) + len(c.producers) + len(c.producerIDs) + len(c.openOf) + len(c.producersOf); n > 0 {
+	n := len(c.transactions) + len(c.byProducer) + len(c.producers) + len(c.producerIDs) + len(c.openOf) + len(c.producersOf)
+	if n > 0 {
 		w.t.Fatalf("%d things are left", n)
 	}
 }

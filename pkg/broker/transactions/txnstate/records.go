@@ -121,7 +121,8 @@ func (c *Coordinator) Apply(records []byte) error {
 // Fields describes a participant in records and in calls between brokers.
 func (p *Participant) Fields(c *recordcodec.Codec) {
 	recordcodec.Number(c, &p.Kind)
-	if c.Texts(&p.Topic, &p.Name); p.Kind > Group {
+	c.Texts(&p.Topic, &p.Name)
+	if p.Kind > Group {
 		c.Fail()
 	}
 }
@@ -151,14 +152,16 @@ func (r *begun) fields(c *recordcodec.Codec) {
 	recordcodec.Number(c, &r.Serial)
 	c.Time(&r.Opened)
 	c.Time(&r.Deadline)
-	if c.Texts(&r.Owner, &r.TransactionalID); r.IsKafka() {
+	c.Texts(&r.Owner, &r.TransactionalID)
+	if r.IsKafka() {
 		r.Producer.Fields(c)
 	}
 }
 
 func (r *begun) apply(c *Coordinator) bool {
 	t := &transaction{Transaction: r.Transaction, has: map[Participant]bool{}}
-	if t.Status = Open; c.transactions[t.Serial] != nil {
+	t.Status = Open
+	if c.transactions[t.Serial] != nil {
 		return false
 	}
 	if t.IsKafka() {
@@ -166,7 +169,8 @@ func (r *begun) apply(c *Coordinator) bool {
 		if p == nil || p.transaction != nil {
 			return false
 		}
-		if p.transaction, c.byProducer[t.Producer.ID] = t, t; p.current == t.Producer {
+		p.transaction, c.byProducer[t.Producer.ID] = t, t
+		if p.current == t.Producer {
 			p.previous = NoProducer()
 		}
 	}
@@ -217,7 +221,8 @@ func (r *decided) apply(c *Coordinator) bool {
 	if t == nil || t.Status != Open || r.cause > ByAdmin {
 		return false
 	}
-	if t.Status, t.Cause, t.MarkerEpoch = Aborting, r.cause, r.markerEpoch; r.commit {
+	t.Status, t.Cause, t.MarkerEpoch = Aborting, r.cause, r.markerEpoch
+	if r.commit {
 		t.Status = Committing
 	}
 	return true

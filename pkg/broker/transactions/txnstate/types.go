@@ -24,10 +24,11 @@ var (
 	ErrNotParticipant  = errors.New("the topic, subscription or group has not been added to the transaction")
 	ErrOtherRole       = errors.New("the transaction or transactional id belongs to another role")
 	ErrUnknownProducer = errors.New("the producer id is not that of the transactional id")
-	ErrFenced          = errors.New("the producer's epoch is over: another has taken its transactional id, or its transaction was aborted by its timeout or an administrator")
-	ErrBadTimeout      = errors.New("transaction.timeout.ms is not positive, or exceeds the broker's kafkaTransactionMaxTimeoutMs")
-	ErrBadName         = errors.New("a name is empty or longer than 4096 bytes")
-	ErrLimit           = errors.New("a limit of transactions is reached")
+	ErrFenced          = errors.New("the producer's epoch is over: another has taken its transactional id, or its transaction was " +
+		"aborted by its timeout or an administrator")
+	ErrBadTimeout = errors.New("transaction.timeout.ms is not positive, or exceeds the broker's kafkaTransactionMaxTimeoutMs")
+	ErrBadName    = errors.New("a name is empty or longer than 4096 bytes")
+	ErrLimit      = errors.New("a limit of transactions is reached")
 	// ErrEnding says that the producer's last transaction has not finished. Repeat the request after the next Finish of it.
 	ErrEnding = errors.New("the producer's last transaction is ending")
 	// ErrOldConnection refuses an end that may have been meant for an earlier transaction, and was delayed.

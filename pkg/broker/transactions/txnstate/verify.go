@@ -37,7 +37,8 @@ func (c *Coordinator) asked(now time.Time, q Question) (Transaction, error) {
 	}
 	p := c.producerIDs[q.Producer.ID]
 	if q.Add {
-		if err := c.extend(now, p, Session{Caller: q.Writer, Producer: q.Producer}, []Member{{Participant: q.Participant}}); err != nil {
+		if err := c.extend(now, p, Session{Caller: q.Writer, Producer: q.Producer},
+			[]Member{{Participant: q.Participant}}); err != nil {
 			return Transaction{}, err
 		}
 	}

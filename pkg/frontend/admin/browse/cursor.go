@@ -46,7 +46,8 @@ func parsePlace(text string) (p Place, ok bool) {
 	}
 	for i, field := range []*int64{&p.Ledger, &p.Entry, &p.Index}[:len(parts)] {
 		n, err := strconv.ParseUint(parts[i], 10, 63)
-		if *field = int64(n); err != nil || i > 0 && n > maxNumber {
+		*field = int64(n)
+		if err != nil || i > 0 && n > maxNumber {
 			return p, false
 		}
 	}

@@ -39,9 +39,11 @@ type Message struct {
 // describe returns all of a message but its key and value.
 func describe(u *unpacked, at Place, single *pulsarpb.SingleMessageMetadata) Message {
 	m := Message{
-		ID: fmt.Sprintf("%d:%d", at.Ledger, at.Entry), PublishTime: int64(u.meta.GetPublishTime()), EventTime: int64(single.GetEventTime()),
-		DeliverAt: u.meta.GetDeliverAtTime(), Producer: u.meta.GetProducerName(), SequenceID: strconv.FormatInt(int64(single.GetSequenceId()), 10),
-		Encrypted: len(u.meta.EncryptionKeys) > 0,
+		ID: fmt.Sprintf("%d:%d", at.Ledger, at.Entry), PublishTime: int64(u.meta.GetPublishTime()),
+		EventTime: int64(single.GetEventTime()),
+		DeliverAt: u.meta.GetDeliverAtTime(), Producer: u.meta.GetProducerName(),
+		SequenceID: strconv.FormatInt(int64(single.GetSequenceId()), 10),
+		Encrypted:  len(u.meta.EncryptionKeys) > 0,
 	}
 	if u.starts != nil {
 		m.ID = at.String()
@@ -132,10 +134,14 @@ func (ds *decoders) decode(ctx context.Context, m *Message, raw schemacodec.Mess
 	if m.SchemaVersion != nil && decodes {
 		d, err = ds.of(ctx, *m.SchemaVersion)
 	}
-	if m.SchemaType = d.typeName; d.codec != nil {
+	m.SchemaType = d.typeName
+	if d.codec != nil {
 		m.Value = d.codec.Show(raw, math.MaxInt)
-	} else if m.Value = schemacodec.Show(raw.Value, math.MaxInt); d.fault != nil {
-		m.Value.Error = d.fault.Error()
+	} else {
+		m.Value = schemacodec.Show(raw.Value, math.MaxInt)
+		if d.fault != nil {
+			m.Value.Error = d.fault.Error()
+		}
 	}
 	if m.SchemaVersion == nil && decodes && len(raw.Value) > 0 {
 		return ds.guess(ctx, m, raw)
@@ -146,7 +152,8 @@ func (ds *decoders) decode(ctx context.Context, m *Message, raw schemacodec.Mess
 // guessedVersions are tried for one message.
 const guessedVersions = 5
 
-// guess decodes a message that names no version by the newest that fits. The Go client sends none unless it batches, and Kafka's never do.
+// guess decodes a message that names no version by the newest that fits. The Go client sends none unless it batches, and Kafka's
+// never do.
 func (ds *decoders) guess(ctx context.Context, m *Message, raw schemacodec.Message) error {
 	if ds.newest == nil {
 		stored, err := ds.get(ctx, schema.Latest)

@@ -21,7 +21,9 @@ type Page struct {
 const scansAtOnce = 16
 
 // Browse scans the partitions with these numbers and merges what they find. A topic without partitions has the number -1.
-func Browse(ctx context.Context, q *Query, partitions []int, scan func(ctx context.Context, partition int, q *Query) (*Scanned, error)) (*Page, error) {
+func Browse(
+	ctx context.Context, q *Query, partitions []int, scan func(ctx context.Context, partition int, q *Query) (*Scanned, error),
+) (*Page, error) {
 	if err := q.checkFits(partitions); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBadQuery, err)
 	}
@@ -34,7 +36,8 @@ func Browse(ctx context.Context, q *Query, partitions []int, scan func(ctx conte
 	}
 	page := &Page{Messages: q.merge(partitions, scanned), Next: Cursor{}, Start: Cursor{}, End: true}
 	for i, s := range scanned {
-		if page.Start[partitions[i]], page.Next[partitions[i]] = s.Start, s.Reached; len(s.Found) > 0 {
+		page.Start[partitions[i]], page.Next[partitions[i]] = s.Start, s.Reached
+		if len(s.Found) > 0 {
 			page.Next[partitions[i]] = s.Found[0].From
 		}
 		page.End = page.End && s.End && len(s.Found) == 0
@@ -46,17 +49,21 @@ func Browse(ctx context.Context, q *Query, partitions []int, scan func(ctx conte
 func (q *Query) checkFits(partitions []int) error {
 	switch {
 	case len(partitions) > MaxPartitions:
-		return fmt.Errorf("the topic has %d partitions and at most %d are browsed at once: choose a partition", len(partitions), MaxPartitions)
+		return fmt.Errorf("the topic has %d partitions and at most %d are browsed at once: choose a partition",
+			len(partitions), MaxPartitions)
 	case q.fromID && len(partitions) > 1:
 		return errors.New("a message id belongs to one partition: choose that partition")
-	case q.cursor != nil && !slices.ContainsFunc(partitions, func(p int) bool { _, has := q.cursor[p]; return has }):
+	case q.cursor != nil && !slices.ContainsFunc(partitions, func(p int) bool {
+		_, has := q.cursor[p]
+		return has
+	}):
 		return errors.New("the cursor is of other partitions")
 	}
 	return nil
 }
 
-// merge takes messages out of scanned, in the order of their publish times. It stops at the time that the slowest unfinished partition
-// has been read to, since that may have more messages before the others'.
+// merge takes messages out of scanned, in the order of their publish times. It stops at the time that the slowest unfinished
+// partition has been read to, since that may have more messages before the others'.
 func (q *Query) merge(partitions []int, scanned []*Scanned) []Message {
 	sooner := func(a, b int64) bool { return a < b && !q.backward || a > b && q.backward }
 	messages := []Message{}
@@ -71,7 +78,9 @@ func (q *Query) merge(partitions []int, scanned []*Scanned) []Message {
 			break
 		}
 		m := scanned[next].Found[0].Message
-		if slices.ContainsFunc(scanned, func(s *Scanned) bool { return len(s.Found) == 0 && !s.End && sooner(s.Horizon, m.PublishTime) }) {
+		if slices.ContainsFunc(scanned, func(s *Scanned) bool {
+			return len(s.Found) == 0 && !s.End && sooner(s.Horizon, m.PublishTime)
+		}) {
 			break
 		}
 		m.Partition, scanned[next].Found = partitions[next], scanned[next].Found[1:]

@@ -41,7 +41,8 @@ func ParseQuery(values url.Values) (*Query, error) {
 		q.key = new(values.Get("key"))
 	}
 	number := func(to *int, name string, usual, most int) (err error) {
-		if *to, err = strconv.Atoi(cmp.Or(values.Get(name), strconv.Itoa(usual))); err != nil || *to < 1 || *to > most {
+		*to, err = strconv.Atoi(cmp.Or(values.Get(name), strconv.Itoa(usual)))
+		if err != nil || *to < 1 || *to > most {
 			return fmt.Errorf("%s must be a whole number from 1 to %d", name, most)
 		}
 		return nil
@@ -65,7 +66,8 @@ func ParseQuery(values url.Values) (*Query, error) {
 func (q *Query) parseStart(from, cursor string) error {
 	var ok bool
 	if cursor != "" {
-		if q.cursor, ok = parseCursor(cursor); !ok || from != "" {
+		q.cursor, ok = parseCursor(cursor)
+		if !ok || from != "" {
 			return errors.New("cursor must be next or start of a former answer, and takes the place of from")
 		}
 	} else if from == "" || from == "latest" {
@@ -80,9 +82,12 @@ func (q *Query) parseStart(from, cursor string) error {
 		q.fromTime = &millis
 	} else if t, err := time.Parse(time.RFC3339, from); err == nil {
 		q.fromTime = new(t.UnixMilli())
-	} else if q.from, q.fromID = parsePlace(from); !q.fromID && from != "earliest" {
-		return fmt.Errorf("from must be latest, earliest, milliseconds since 1970, a time such as 2030-12-31T23:59:00Z, "+
-			"offset:NUMBER, or ledger:entry, not %.60q", from)
+	} else {
+		q.from, q.fromID = parsePlace(from)
+		if !q.fromID && from != "earliest" {
+			return fmt.Errorf("from must be latest, earliest, milliseconds since 1970, a time such as 2030-12-31T23:59:00Z, "+
+				"offset:NUMBER, or ledger:entry, not %.60q", from)
+		}
 	}
 	return nil
 }
@@ -91,7 +96,8 @@ func (q *Query) parseStart(from, cursor string) error {
 func (q *Query) Values() url.Values {
 	values := url.Values{
 		"from": {q.from.String()}, "direction": {"forward"}, "text": {q.text},
-		"limit": {strconv.Itoa(q.limit)}, "maxScanBytes": {strconv.Itoa(q.maxScanBytes)}, "maxValueBytes": {strconv.Itoa(q.maxValueBytes)},
+		"limit": {strconv.Itoa(q.limit)}, "maxScanBytes": {strconv.Itoa(q.maxScanBytes)},
+		"maxValueBytes": {strconv.Itoa(q.maxValueBytes)},
 	}
 	if q.fromTime != nil {
 		values.Set("from", strconv.FormatInt(*q.fromTime, 10))
@@ -114,7 +120,8 @@ func (q *Query) Values() url.Values {
 // forPartition returns the query for one of n partitions. One that a cursor lacks was added later, so all its messages are new.
 func (q *Query) forPartition(partition, n int) *Query {
 	one := *q
-	if one.cursor, one.maxScanBytes = nil, max(1, q.maxScanBytes/n); q.cursor != nil {
+	one.cursor, one.maxScanBytes = nil, max(1, q.maxScanBytes/n)
+	if q.cursor != nil {
 		one.from = q.cursor[partition]
 	}
 	return &one

@@ -58,7 +58,8 @@ func (p Partition) Scan(ctx context.Context, q *Query) (*Scanned, error) {
 	from := q.from
 	if q.fromTime != nil {
 		at, err := p.FindTime(ctx, *q.fromTime)
-		if from = placeOf(at, 0); err != nil {
+		from = placeOf(at, 0)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -97,7 +98,8 @@ func (s *scan) run(ctx context.Context, from Place) (err error) {
 			return err
 		}
 	}
-	if from.Entry = max(0, from.Entry); from == latest() {
+	from.Entry = max(0, from.Entry)
+	if from == latest() {
 		from = s.log.end()
 	}
 	s.Start, s.Reached = from, from
@@ -157,7 +159,8 @@ func (s *scan) scanEntry(ctx context.Context, e entry) (bool, error) {
 		}
 		s.Reached = past
 	}
-	if s.Reached = placeOf(e.position, 0); !s.query.backward {
+	s.Reached = placeOf(e.position, 0)
+	if !s.query.backward {
 		s.Reached.Entry++
 	}
 	return true, nil
@@ -165,7 +168,8 @@ func (s *scan) scanEntry(ctx context.Context, e entry) (bool, error) {
 
 func (s *scan) scanMessage(ctx context.Context, u *unpacked, from Place, index int64) error {
 	single, value := u.message(int(index))
-	if s.Bytes += messageOverhead; single.GetCompactedOut() {
+	s.Bytes += messageOverhead
+	if single.GetCompactedOut() {
 		return nil
 	}
 	s.Messages++
@@ -180,10 +184,12 @@ func (s *scan) scanMessage(ctx context.Context, u *unpacked, from Place, index i
 	if err := s.decoders.decode(ctx, &m, raw, u.fault); err != nil {
 		return err
 	}
-	if s.Bytes += len(m.Value.Data) + proto.Size(single); s.text != "" && !m.contains(s.text, raw) {
+	s.Bytes += len(m.Value.Data) + proto.Size(single)
+	if s.text != "" && !m.contains(s.text, raw) {
 		return nil
 	}
-	if m.Value = m.Value.Cut(s.query.maxValueBytes); raw.Key != nil {
+	m.Value = m.Value.Cut(s.query.maxValueBytes)
+	if raw.Key != nil {
 		m.Key = new(schemacodec.Show(raw.Key, s.query.maxValueBytes))
 	}
 	s.Found = append(s.Found, Found{m, from})

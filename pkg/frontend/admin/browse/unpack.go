@@ -32,7 +32,9 @@ const maxChunked = 64 << 20
 
 func (u *unpacked) parse(payload []byte) error {
 	var section entryformat.Section
-	if u.body = payload; section.Parse(payload) != nil || proto.Unmarshal(section.Metadata, &u.meta) != nil || u.broker.Parse(section.BrokerEntry) != nil {
+	u.body = payload
+	if section.Parse(payload) != nil || proto.Unmarshal(section.Metadata, &u.meta) != nil ||
+		u.broker.Parse(section.BrokerEntry) != nil {
 		return errors.New("the entry has no valid metadata")
 	}
 	u.body = section.Body
@@ -43,7 +45,8 @@ func (u *unpacked) parse(payload []byte) error {
 func (l *storedLog) unpack(ctx context.Context, e entry) (*unpacked, error) {
 	u := &unpacked{count: 1, work: len(e.payload)}
 	m := &u.meta
-	switch u.fault = u.parse(kafkabatch.ToPulsar(e.payload)); {
+	u.fault = u.parse(kafkabatch.ToPulsar(e.payload))
+	switch {
 	case l.whole.Hides(e.payload, e.position):
 		u.count = 0
 	case u.fault != nil:
@@ -68,7 +71,8 @@ func (l *storedLog) joinChunks(ctx context.Context, last *unpacked, number int64
 		if err != nil {
 			return err
 		}
-		if last.work += len(e.payload); last.work > maxChunked {
+		last.work += len(e.payload)
+		if last.work > maxChunked {
 			last.fault = fmt.Errorf("this is the last chunk of a message that does not begin within %d MiB before it", maxChunked>>20)
 			break
 		}
@@ -94,7 +98,8 @@ func (u *unpacked) open() error {
 	if err != nil {
 		return err
 	}
-	if u.body = body; u.meta.NumMessagesInBatch == nil || u.meta.GetNumChunksFromMsg() > 1 {
+	u.body = body
+	if u.meta.NumMessagesInBatch == nil || u.meta.GetNumChunksFromMsg() > 1 {
 		return nil
 	}
 	var starts []uint32

@@ -18,8 +18,12 @@ func TestKafkasRecords(t *testing.T) {
 	}
 	for codec := range int16(5) {
 		batch := kafkatest.Batch(records, func(b *kmsg.RecordBatch) { b.Attributes = codec })
-		s := &scan{log: &storedLog{}, query: &Query{limit: 9, maxScanBytes: 1000, maxValueBytes: 9}, until: time.Now().Add(time.Hour), decoders: decoders{newest: new(int64(-1))}}
-		if _, err := s.scanEntry(t.Context(), entry{payload: kafkabatch.AppendEntry(nil, batch, kafkabatch.Stamp{BaseOffset: 1 << 60})}); err != nil {
+		s := &scan{
+			log: &storedLog{}, query: &Query{limit: 9, maxScanBytes: 1000, maxValueBytes: 9}, until: time.Now().Add(time.Hour),
+			decoders: decoders{newest: new(int64(-1))},
+		}
+		_, err := s.scanEntry(t.Context(), entry{payload: kafkabatch.AppendEntry(nil, batch, kafkabatch.Stamp{BaseOffset: 1 << 60})})
+		if err != nil {
 			t.Fatal(err)
 		}
 		var got string

@@ -31,7 +31,8 @@ func TestManyPollersShareFewSnapshots(t *testing.T) {
 				}
 			})
 		}
-		if pollers.Wait(); made.Load() < 9 || made.Load() > 10 {
+		pollers.Wait()
+		if made.Load() < 9 || made.Load() > 10 {
 			t.Errorf("%d snapshots in 100 seconds", made.Load())
 		}
 	})

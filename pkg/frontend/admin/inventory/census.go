@@ -61,8 +61,10 @@ func (c *commitWatch) openPart(name string, st *topicstats.Topic, now time.Time)
 	p.Replicators = replicatorsOf(st.Replication)
 	for id, of := range st.Subscriptions {
 		s := Subscription{
-			Name: id, Type: of.Type, Durable: of.IsDurable, Backlog: of.MsgBacklog, BacklogBytes: max(0, of.BacklogSize), BacklogAgeSeconds: of.BacklogAge,
-			Unacked: of.UnackedMessages, Delayed: of.MsgDelayed, Consumers: of.ConsumerCount, MsgRateOut: of.MsgRateOut, AckRate: of.MessageAckRate, State: Empty,
+			Name: id, Type: of.Type, Durable: of.IsDurable, Backlog: of.MsgBacklog, BacklogBytes: max(0, of.BacklogSize),
+			BacklogAgeSeconds: of.BacklogAge,
+			Unacked:           of.UnackedMessages, Delayed: of.MsgDelayed, Consumers: of.ConsumerCount, MsgRateOut: of.MsgRateOut,
+			AckRate: of.MessageAckRate, State: Empty,
 		}
 		idle, moved := progressOf(of, now)
 		reason := of.BlockedOn
@@ -85,11 +87,12 @@ func (c *commitWatch) openPart(name string, st *topicstats.Topic, now time.Time)
 	return p
 }
 
-// progressOf returns for how long a backlog is known not to have moved. Stats measure that only from the first time they are asked, so
-// an old backlog with no recent delivery counts too.
+// progressOf returns for how long a backlog is known not to have moved. Stats measure that only from the first time they are
+// asked, so an old backlog with no recent delivery counts too.
 func progressOf(s *topicstats.Subscription, now time.Time) (idle time.Duration, movedLately bool) {
 	since := func(millis ...int64) time.Duration { return now.Sub(time.UnixMilli(slices.Max(millis))) }
-	idle = min(time.Duration(max(0, s.BacklogAge))*time.Second, since(s.LastAckedTimestamp, s.LastConsumedTimestamp, s.LastConsumedFlowTimestamp))
+	idle = min(time.Duration(max(0, s.BacklogAge))*time.Second,
+		since(s.LastAckedTimestamp, s.LastConsumedTimestamp, s.LastConsumedFlowTimestamp))
 	if !s.IsDurable { // a reader need not acknowledge
 		return idle, since(s.LastConsumedTimestamp) < stuckAfter
 	}
@@ -100,9 +103,13 @@ func closedPart(name string, summary *topic.Summary, groups []kafkareaders.Group
 	if summary == nil {
 		return &Part{Name: name, Incomplete: true, Subscriptions: closedGroups(groups, nil)}
 	}
-	p := &Part{Name: name, Figures: Figures{StorageBytes: summary.Bytes}, Replicators: replicatorsOf(stats.ReplicationOfSummary(summary, now))}
+	p := &Part{
+		Name: name, Figures: Figures{StorageBytes: summary.Bytes}, Replicators: replicatorsOf(stats.ReplicationOfSummary(summary, now)),
+	}
 	for id, of := range summary.Subscriptions {
-		s := Subscription{Name: id, Durable: true, Backlog: of.Backlog, BacklogBytes: of.BacklogBytes, BacklogAgeSeconds: -1, State: Empty}
+		s := Subscription{
+			Name: id, Durable: true, Backlog: of.Backlog, BacklogBytes: of.BacklogBytes, BacklogAgeSeconds: -1, State: Empty,
+		}
 		if s.Backlog > 0 {
 			s.State, s.Reason = Stuck, string(topicstats.ReasonNoConsumers)
 		}
@@ -126,7 +133,9 @@ func closedPart(name string, summary *topic.Summary, groups []kafkareaders.Group
 // stuck, unless it has members, which are about to open it.
 func closedGroups(groups []kafkareaders.GroupStats, subscriptions map[string]topic.SubscriptionSummary) (all []Subscription) {
 	for _, g := range groups {
-		s := Subscription{Name: g.ID, Type: typeKafka, Durable: true, Consumers: g.MemberCount, Backlog: g.Lag, BacklogAgeSeconds: -1, State: Empty}
+		s := Subscription{
+			Name: g.ID, Type: typeKafka, Durable: true, Consumers: g.MemberCount, Backlog: g.Lag, BacklogAgeSeconds: -1, State: Empty,
+		}
 		if _, taken := subscriptions[s.Name]; taken {
 			s.Name += topicstats.GroupSuffix
 		}

@@ -69,7 +69,8 @@ func wordsOf(reason topicstats.Reason) words {
 		topicstats.ReasonUnackedBroker: {"The broker has as many unacknowledged messages as it allows, and this subscription holds a large share.",
 			acknowledgeEach + "If it needs more at once, raise the setting maxUnackedMessagesPerBroker."},
 		topicstats.ReasonLookAhead: {"So many messages wait for the consumers of their keys that the broker reads no further.",
-			"One slow consumer holds up the others. Find the one without permits or with most unacknowledged messages, and repair or close it."},
+			"One slow consumer holds up the others. Find the one without permits or with most unacknowledged messages, and " +
+				"repair or close it."},
 		topicstats.ReasonDraining: {"Keys have moved to another consumer, which must wait until the former one has acknowledged their messages.",
 			"Find the consumer with draining hashes, and make it acknowledge or close it."},
 		topicstats.ReasonKeys: {"The messages that wait have the keys of consumers that cannot take more.",
@@ -106,7 +107,8 @@ func (s Subscription) explained() Subscription {
 	case s.State == Waiting && reason != topicstats.ReasonRate && reason != topicstats.ReasonTransaction:
 		w.advice = ""
 	}
-	if s.Why, s.Advice = cmp.Or(w.why, "Messages are being delivered."), w.advice; s.Partition >= 0 {
+	s.Why, s.Advice = cmp.Or(w.why, "Messages are being delivered."), w.advice
+	if s.Partition >= 0 {
 		s.Why = fmt.Sprintf("Partition %d: %s", s.Partition, s.Why)
 	}
 	return s
@@ -117,7 +119,10 @@ func (s Subscription) whileMoving(reason topicstats.Reason, blocked words) words
 	case s.Type == typeKafka:
 		return words{why: "The Kafka group is committing its offsets."}
 	case reason == topicstats.ReasonUnacked && s.BacklogAgeSeconds >= int64(2*stuckAfter/time.Second):
-		return words{"Messages are being acknowledged, but one of " + inWords(s.BacklogAgeSeconds) + " ago has been delivered and is not.", blocked.advice}
+		return words{
+			"Messages are being acknowledged, but one of " + inWords(s.BacklogAgeSeconds) + " ago has been delivered and is not.",
+			blocked.advice,
+		}
 	case reason == topicstats.ReasonNoPermits:
 		return words{"The consumers take messages as fast as they can handle them.", "If the backlog grows, add consumers."}
 	case reason == topicstats.ReasonUnacked, reason == topicstats.ReasonReading, reason == "":

@@ -39,7 +39,10 @@ func TestWhenABacklogIsStuck(t *testing.T) {
 		want                        string
 	}{
 		{topicstats.ReasonNoConsumers, 1, 1, 1, 0, "stuck: No consumer is connected. Start"},
-		{topicstats.ReasonNoPermits, 600, 300, 300, 0, "are full. Nothing has been acknowledged for at least 5 minutes. The application"},
+		{
+			topicstats.ReasonNoPermits, 600, 300, 300, 0,
+			"are full. Nothing has been acknowledged for at least 5 minutes. The application",
+		},
 		{topicstats.ReasonNoPermits, 600, 1, 1, 0, "moving: The consumers take messages as fast"},
 		{topicstats.ReasonNoPermits, 600, 9999, 1, 0, "waiting"},                   // a consumer has just come
 		{topicstats.ReasonUnacked, 2, 9999, 2, 0, "waiting"},                       // a message after a long silence
@@ -49,9 +52,12 @@ func TestWhenABacklogIsStuck(t *testing.T) {
 		{topicstats.ReasonTransaction, 13, 13, 13, 0, "waiting: Messages wait for the end of a transaction. It ends"},
 		{topicstats.ReasonRate, 600, 1, 1, 0, "raise the policy dispatchRate"},
 	} {
-		sub := &topicstats.Subscription{IsDurable: true, MsgBacklog: 1, BlockedOn: c.reason, BacklogAge: c.age, Stalled: time.Duration(c.seen) * time.Second}
+		sub := &topicstats.Subscription{
+			IsDurable: true, MsgBacklog: 1, BlockedOn: c.reason, BacklogAge: c.age, Stalled: time.Duration(c.seen) * time.Second,
+		}
 		sub.LastAckedTimestamp, sub.LastConsumedTimestamp = ago(c.acked), ago(c.delivered)
-		if got := verdict(nil, &topicstats.Topic{Subscriptions: map[string]*topicstats.Subscription{"s": sub}}, now); !strings.Contains(got, c.want) {
+		got := verdict(nil, &topicstats.Topic{Subscriptions: map[string]*topicstats.Subscription{"s": sub}}, now)
+		if !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}
@@ -64,7 +70,9 @@ func TestAKafkaGroupIsJudgedByItsCommits(t *testing.T) {
 		want                   string
 	}{
 		{0, 10, 10, "empty"}, {100, 20, 10, "waiting"}, {105, 30, 15, "moving"}, {120, 40, 15, "moving"},
-		{140, 50, 15, "stuck: The Kafka group has messages to read, and has committed nothing for at least 35 seconds"}, {141, 50, 16, "moving"},
+		{
+			140, 50, 15, "stuck: The Kafka group has messages to read, and has committed nothing for at least 35 seconds",
+		}, {141, 50, 16, "moving"},
 	} {
 		st := &topicstats.Topic{EndOffset: step.end, Subscriptions: map[string]*topicstats.Subscription{}}
 		groups := kafkareaders.GroupStatsOf([]kafkareaders.Group{{ID: "g", Offset: step.committed}}, 0, step.end, true)

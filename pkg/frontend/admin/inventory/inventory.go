@@ -87,7 +87,10 @@ type stored struct {
 
 func (inv *Inventory) decode(records catalog.TopicRecords, before map[uint64]*topic.Summary) stored {
 	n := len(records.Stored)
-	s := stored{summaries: make(map[naming.TopicName]*topic.Summary, n), decoded: make(map[uint64]*topic.Summary, n), partitions: records.Partitions}
+	s := stored{
+		summaries: make(map[naming.TopicName]*topic.Summary, n), decoded: make(map[uint64]*topic.Summary, n),
+		partitions: records.Partitions,
+	}
 	for name, value := range records.Stored {
 		hash := maphash.Bytes(inv.seed, value)
 		summary, known := before[hash]
@@ -109,7 +112,8 @@ func (inv *Inventory) take() *Snapshot {
 		s.openOn[p.broker]++
 	}
 	if err := inv.readAll(ctx); err != nil {
-		s.Warnings = append(s.Warnings, "the metadata does not answer, so the topics that nobody has open may be missing or out of date: "+err.Error())
+		s.Warnings = append(s.Warnings,
+			"the metadata does not answer, so the topics that nobody has open may be missing or out of date: "+err.Error())
 	}
 	s.tenants, s.namespaces, s.topics = inv.stored.tenants, inv.stored.namespaces, inv.assemble(parts, &inv.stored)
 	for _, p := range parts {

@@ -79,7 +79,8 @@ func (inv *Inventory) takeOutline() *Snapshot {
 	var asked sync.WaitGroup
 	asked.Go(func() { unstored, s.Warnings = inv.openEverywhere(ctx, Choice{NonPersistent: true}) })
 	records, err := inv.readRecords(ctx)
-	if asked.Wait(); err != nil {
+	asked.Wait()
+	if err != nil {
 		s.Warnings = append(s.Warnings, err.Error())
 		return s
 	}

@@ -32,7 +32,8 @@ type ReplicationFigures struct {
 
 func (f *ReplicationFigures) add(o *ReplicationFigures) {
 	f.Add(o.Rates)
-	f.Backlog, f.BacklogBytes, f.DelaySeconds = f.Backlog+o.Backlog, f.BacklogBytes+o.BacklogBytes, max(f.DelaySeconds, o.DelaySeconds)
+	f.Backlog, f.BacklogBytes, f.DelaySeconds = f.Backlog+o.Backlog, f.BacklogBytes+o.BacklogBytes,
+		max(f.DelaySeconds, o.DelaySeconds)
 }
 
 var replicatorWordsTable = map[topicstats.Reason]words{
@@ -42,16 +43,22 @@ var replicatorWordsTable = map[topicstats.Reason]words{
 		"Remove the cause there. To give up one entry, skip it in the subscription pulsar.repl.CLUSTER."},
 	topicstats.ReasonSchemaRefused: {"The other cluster refuses the schema of the next message.",
 		"Make the topic's schemas compatible there, or relax its schemaCompatibilityStrategy."},
-	topicstats.ReasonPeerSlow:        {"The other cluster does not confirm what it is sent.", "Check its bookies and its publish rates, and the network."},
+	topicstats.ReasonPeerSlow: {
+		"The other cluster does not confirm what it is sent.", "Check its bookies and its publish rates, and the network.",
+	},
 	topicstats.ReasonClusterSettings: {"The record of the other cluster cannot be used.", "Have a superuser correct it."},
-	topicstats.ReasonRate:            {"As much is sent as the rate allows.", "To send faster, raise the policy replicatorDispatchRate."},
-	topicstats.ReasonClosed:          {"Nobody has the topic open. The next sweep of closed topics sends its messages.", ""},
+	topicstats.ReasonRate: {
+		"As much is sent as the rate allows.", "To send faster, raise the policy replicatorDispatchRate.",
+	},
+	topicstats.ReasonClosed: {"Nobody has the topic open. The next sweep of closed topics sends its messages.", ""},
 }
 
 func replicatorsOf(byCluster map[string]*topicstats.Replicator) (all []Replicator) {
 	for cluster, st := range byCluster {
 		r := Replicator{Cluster: cluster, Connected: st.Connected, State: Empty, ReplicationFigures: ReplicationFigures{
-			Rates{st.MsgRateIn, st.MsgRateOut, st.MsgThroughputIn, st.MsgThroughputOut}, st.ReplicationBacklog, st.BacklogSize, st.ReplicationDelayInSeconds,
+			Rates{
+				st.MsgRateIn, st.MsgRateOut, st.MsgThroughputIn, st.MsgThroughputOut,
+			}, st.ReplicationBacklog, st.BacklogSize, st.ReplicationDelayInSeconds,
 		}}
 		switch why := st.BlockedOn; {
 		case why == "" && r.Backlog > 0:
@@ -66,7 +73,8 @@ func replicatorsOf(byCluster map[string]*topicstats.Replicator) (all []Replicato
 		if !own {
 			w = wordsOf(st.BlockedOn)
 		}
-		if r.Reason, r.Why, r.Advice = string(st.BlockedOn), w.why, w.advice; st.WhyIdle != st.BlockedOn.Text() && st.WhyIdle != "" {
+		r.Reason, r.Why, r.Advice = string(st.BlockedOn), w.why, w.advice
+		if st.WhyIdle != st.BlockedOn.Text() && st.WhyIdle != "" {
 			r.Why += " (" + st.WhyIdle + ")"
 		}
 		all = append(all, r)
@@ -77,7 +85,8 @@ func replicatorsOf(byCluster map[string]*topicstats.Replicator) (all []Replicato
 // addReplicators adds those of a part. The worst partition gives the reason.
 func (t *Topic) addReplicators(partition int, p *Part) {
 	for _, r := range p.Replicators {
-		if r.Topic = t.Name; t.Partitions > 0 && r.Why != "" {
+		r.Topic = t.Name
+		if t.Partitions > 0 && r.Why != "" {
 			r.Why = fmt.Sprintf("Partition %d: %s", partition, r.Why)
 		}
 		i := slices.IndexFunc(t.replicators, func(o *Replicator) bool { return o.Cluster == r.Cluster })
@@ -86,7 +95,8 @@ func (t *Topic) addReplicators(partition int, p *Part) {
 			continue
 		}
 		sum := t.replicators[i]
-		if sum.add(&r.ReplicationFigures); r.State.rank() > sum.State.rank() {
+		sum.add(&r.ReplicationFigures)
+		if r.State.rank() > sum.State.rank() {
 			sum.State, sum.Reason, sum.Why, sum.Advice = r.State, r.Reason, r.Why, r.Advice
 		}
 		sum.Connected = sum.Connected && r.Connected
@@ -120,19 +130,23 @@ func (s *Snapshot) Replication(v Viewer, q *Query) ReplicationPage {
 				break
 			}
 			p := peers[r.Cluster]
-			if p.add(&r.ReplicationFigures); p.Topics == 0 || r.State.rank() > p.State.rank() {
+			p.add(&r.ReplicationFigures)
+			if p.Topics == 0 || r.State.rank() > p.State.rank() {
 				p.Cluster, p.State, p.Why, p.Advice = r.Cluster, r.State, r.Why, r.Advice
 			}
-			if p.Topics++; r.State == Stuck {
+			p.Topics++
+			if r.State == Stuck {
 				p.Stuck++
 			}
-			if peers[r.Cluster] = p; q.matches(r.State, t.lowerName, strings.ToLower(r.Cluster)) {
+			peers[r.Cluster] = p
+			if q.matches(r.State, t.lowerName, strings.ToLower(r.Cluster)) {
 				found = append(found, r)
 			}
 		}
 	}
 	slices.SortStableFunc(found, func(a, b *Replicator) int {
-		return cmp.Or(b.State.rank()-a.State.rank(), cmp.Compare(b.Backlog, a.Backlog), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Cluster, b.Cluster))
+		return cmp.Or(b.State.rank()-a.State.rank(), cmp.Compare(b.Backlog, a.Backlog), cmp.Compare(a.Topic, b.Topic),
+			cmp.Compare(a.Cluster, b.Cluster))
 	})
 	page, found := Cut(s, q, found)
 	byName := func(a, b Peer) int { return cmp.Compare(a.Cluster, b.Cluster) }

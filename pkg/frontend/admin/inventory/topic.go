@@ -18,7 +18,9 @@ type Rates struct {
 
 // Add adds others.
 func (r *Rates) Add(o Rates) {
-	*r = Rates{r.MsgRateIn + o.MsgRateIn, r.MsgRateOut + o.MsgRateOut, r.BytesRateIn + o.BytesRateIn, r.BytesRateOut + o.BytesRateOut}
+	*r = Rates{
+		r.MsgRateIn + o.MsgRateIn, r.MsgRateOut + o.MsgRateOut, r.BytesRateIn + o.BytesRateIn, r.BytesRateOut + o.BytesRateOut,
+	}
 }
 
 // Figures are those of a topic that can be summed.
@@ -92,7 +94,8 @@ type Subscription struct {
 
 	Transaction *topicstats.BlockingTransaction `json:"transaction,omitempty"` // that the reason is about
 	Group       *string                         `json:"group,omitempty"`       // the id of a Kafka group
-	Members     []topicstats.GroupMember        `json:"members,omitempty"`     // the first of a Kafka group's Consumers; only in a Detail
+	// the first of a Kafka group's Consumers; only in a Detail
+	Members []topicstats.GroupMember `json:"members,omitempty"`
 }
 
 // merge adds the same subscription on another partition. The worst partition gives the reason.
@@ -136,7 +139,8 @@ func topicOf(name naming.TopicName, partitions int, parts ...*Part) *Topic {
 		t.add(&p.Figures)
 		t.addReplicators(i, p)
 		for _, s := range p.Subscriptions {
-			if s.Topic, s.Partition = t.Name, i; partitions <= 1 || s.State == Empty {
+			s.Topic, s.Partition = t.Name, i
+			if partitions <= 1 || s.State == Empty {
 				s.Partition = -1
 			}
 			if s.State.rank() > t.State.rank() {

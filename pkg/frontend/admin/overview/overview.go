@@ -113,8 +113,11 @@ func (o *Overview) broker(ctx context.Context, m ownership.Member, here, leader 
 	var err error
 	if here {
 		b.Pulse = o.PulseHere(ctx)
-	} else if b.Pulse, err = o.from.PulseAt(ctx, m); err != nil {
-		b.Error, b.Pulse = err.Error(), Pulse{Readiness: health.Readiness{Reasons: []health.Reason{}}}
+	} else {
+		b.Pulse, err = o.from.PulseAt(ctx, m)
+		if err != nil {
+			b.Error, b.Pulse = err.Error(), Pulse{Readiness: health.Readiness{Reasons: []health.Reason{}}}
+		}
 	}
 	b.Warnings = append([]string{}, b.Readiness.Warnings...)
 	return b

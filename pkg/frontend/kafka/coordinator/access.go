@@ -51,7 +51,9 @@ func within(scope, allowed group.Scope) bool {
 
 // onGroup is ask for a caller that may use the group. Checking may block, so it happens between two steps; the request runs in
 // the first step that finds nothing in the group's scope that has not been checked.
-func onGroup[T any](ctx context.Context, c *Coordinator, who Caller, id string, do func(*partition, time.Time, func(T))) (zero T, _ error) {
+func onGroup[T any](
+	ctx context.Context, c *Coordinator, who Caller, id string, do func(*partition, time.Time, func(T)),
+) (zero T, _ error) {
 	p, err := c.logs.Partition(ctx, partitionOf(id))
 	if err != nil {
 		return zero, err
@@ -65,7 +67,9 @@ type groupAt struct {
 	id        string
 }
 
-func onPartition[T any](ctx context.Context, c *Coordinator, at groupAt, who Caller, do func(*partition, time.Time, func(T))) (zero T, _ error) {
+func onPartition[T any](
+	ctx context.Context, c *Coordinator, at groupAt, who Caller, do func(*partition, time.Time, func(T)),
+) (zero T, _ error) {
 	p, id := at.partition, at.id
 	type outcome struct {
 		value     T

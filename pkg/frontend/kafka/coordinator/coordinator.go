@@ -13,7 +13,9 @@ import (
 )
 
 func layout() statelog.Layout {
-	return statelog.Layout{Name: "groups", Topic: "persistent://pulsar/system/__kafka_groups", Prefix: "/kafka/grouplogs/", Partitions: partitions}
+	return statelog.Layout{
+		Name: "groups", Topic: "persistent://pulsar/system/__kafka_groups", Prefix: "/kafka/grouplogs/", Partitions: partitions,
+	}
 }
 
 // partitions can never change: it decides in which log a group is stored.

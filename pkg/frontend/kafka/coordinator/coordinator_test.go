@@ -53,7 +53,9 @@ func (w *world) broker() *broker {
 	owned, release := context.WithCancel(context.Background())
 	b := &broker{t: w.t, client: w.bookies.Client(), release: release}
 	out := w.bookies.Transact(metadata.Txn{}.Then(metadata.Put("/owner", nil)))
-	lease := statelog.Lease{Epoch: w.epoch, Owner: metadata.Condition{Key: "/owner", Version: out.Versions[0]}, Ended: owned.Done(), Lost: release}
+	lease := statelog.Lease{
+		Epoch: w.epoch, Owner: metadata.Condition{Key: "/owner", Version: out.Versions[0]}, Ended: owned.Done(), Lost: release,
+	}
 	b.Coordinator = New(Env{Env: statelog.Env{
 		Bookies: b.client, Store: b.client, Logger: slog.New(slog.DiscardHandler),
 		Acquire: func(context.Context, string) (statelog.Lease, error) {
@@ -139,13 +141,21 @@ func TestNoAnswerShowsWhatIsNotStored(t *testing.T) {
 		answers := make(chan string, 3)
 		go func() { answers <- fmt.Sprint("commit ", b.commit(outsider("g"), at("t", 0, 2))) }()
 		synctest.Wait()
-		go func() { b.wantOffsets("g", at("t", 0, 2)); answers <- "offsets" }()
-		go func() { d, _ := b.Describe(t.Context(), anybody, "g"); answers <- d.State }()
-		if time.Sleep(time.Second); len(answers) > 0 {
+		go func() {
+			b.wantOffsets("g", at("t", 0, 2))
+			answers <- "offsets"
+		}()
+		go func() {
+			d, _ := b.Describe(t.Context(), anybody, "g")
+			answers <- d.State
+		}()
+		time.Sleep(time.Second)
+		if len(answers) > 0 {
 			t.Fatalf("answered without the bookies: %s", <-answers)
 		}
 		b.client.Heal()
-		if got := slices.Sorted(slices.Values([]string{<-answers, <-answers, <-answers})); fmt.Sprint(got) != "[Empty commit <nil> offsets]" {
+		got := slices.Sorted(slices.Values([]string{<-answers, <-answers, <-answers}))
+		if fmt.Sprint(got) != "[Empty commit <nil> offsets]" {
 			t.Fatal(got)
 		}
 	})
@@ -153,7 +163,8 @@ func TestNoAnswerShowsWhatIsNotStored(t *testing.T) {
 
 func TestTheNextCoordinatorGoesOn(t *testing.T) {
 	for name, end := range map[string]func(*broker){
-		"moved": func(b *broker) { b.release() }, "closed": func(b *broker) { b.Close() }, "killed": func(b *broker) { b.client.Kill() },
+		"moved": func(b *broker) { b.release() }, "closed": func(b *broker) { b.Close() },
+		"killed": func(b *broker) { b.client.Kill() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
@@ -193,7 +204,10 @@ func TestAWaitingJoinLearnsOfAMove(t *testing.T) {
 func TestAReplacedCoordinatorAnswersNothing(t *testing.T) {
 	for name, request := range map[string]func(*broker) error{
 		"commit": func(b *broker) error { return b.commit(outsider("g"), at("t", 0, 3)) },
-		"read":   func(b *broker) error { _, _, err := b.Offsets(b.t.Context(), anybody, outsider("g")); return err },
+		"read": func(b *broker) error {
+			_, _, err := b.Offsets(b.t.Context(), anybody, outsider("g"))
+			return err
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
@@ -267,7 +281,10 @@ func TestKillsLoseNoCommit(t *testing.T) {
 			if err != nil || len(got) == 0 || got[0].Offset < confirmed || !slices.Equal(got, wide(got[0].Offset)) {
 				t.Fatalf("round %d: %d offsets, error %v; %d was confirmed", round, len(got), err, confirmed)
 			}
-			time.AfterFunc(time.Duration(round)*300*time.Microsecond, func() { b.client.Kill(); b.release() })
+			time.AfterFunc(time.Duration(round)*300*time.Microsecond, func() {
+				b.client.Kill()
+				b.release()
+			})
 			for n := got[0].Offset + 1; b.commit(outsider("g"), wide(n)...) == nil; n++ {
 				confirmed = n
 			}

@@ -1,6 +1,7 @@
 // Package coordinator runs Kafka's groups on a broker, and stores them.
 //
-// A group belongs to one of 16 partitions, by the hash of its id. Package statelog spreads them over the brokers, and stores them.
+// A group belongs to one of 16 partitions, by the hash of its id. Package statelog spreads them over the brokers, and stores
+// them.
 //
 //	Join, Commit, … ── may the caller? ──▶ statelog.Ask ──▶ group.Groups
 //

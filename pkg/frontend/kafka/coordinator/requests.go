@@ -16,12 +16,16 @@ import (
 
 // Join waits until the rebalance has all its members.
 func (c *Coordinator) Join(ctx context.Context, who Caller, r group.Join) (group.JoinResult, error) {
-	return onGroup(ctx, c, who, r.Group, func(p *partition, now time.Time, answer func(group.JoinResult)) { p.Machine.Join(now, r, answer) })
+	return onGroup(ctx, c, who, r.Group, func(p *partition, now time.Time, answer func(group.JoinResult)) {
+		p.Machine.Join(now, r, answer)
+	})
 }
 
 // Sync waits until the leader's assignment is stored.
 func (c *Coordinator) Sync(ctx context.Context, who Caller, r group.Sync) (group.SyncResult, error) {
-	return onGroup(ctx, c, who, r.Group, func(p *partition, now time.Time, answer func(group.SyncResult)) { p.Machine.Sync(now, r, answer) })
+	return onGroup(ctx, c, who, r.Group, func(p *partition, now time.Time, answer func(group.SyncResult)) {
+		p.Machine.Sync(now, r, answer)
+	})
 }
 
 // Heartbeat keeps a member of a classic group alive.
@@ -46,8 +50,12 @@ func (c *Coordinator) Subscription(ctx context.Context, who Caller, m group.Memb
 }
 
 // ConsumerHeartbeat serves a member of the consumer protocol.
-func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, who Caller, r group.ConsumerHeartbeat) (group.ConsumerResult, error) {
-	return atOnce(ctx, c, who, r.Group, func(s *group.Groups, now time.Time) group.ConsumerResult { return s.ConsumerHeartbeat(now, r) })
+func (c *Coordinator) ConsumerHeartbeat(
+	ctx context.Context, who Caller, r group.ConsumerHeartbeat,
+) (group.ConsumerResult, error) {
+	return atOnce(ctx, c, who, r.Group, func(s *group.Groups, now time.Time) group.ConsumerResult {
+		return s.ConsumerHeartbeat(now, r)
+	})
 }
 
 // Commit stores offsets.
@@ -84,7 +92,9 @@ func (c *Coordinator) Offsets(ctx context.Context, who Caller, from group.Member
 }
 
 // DeleteOffsets deletes the offsets of partitions, except in the topics that a member subscribes to, which it returns.
-func (c *Coordinator) DeleteOffsets(ctx context.Context, who Caller, groupID string, partitions map[string][]int32) ([]string, group.Code, error) {
+func (c *Coordinator) DeleteOffsets(
+	ctx context.Context, who Caller, groupID string, partitions map[string][]int32,
+) ([]string, group.Code, error) {
 	type result struct {
 		subscribed []string
 		code       group.Code

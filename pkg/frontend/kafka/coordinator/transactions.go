@@ -11,9 +11,11 @@ import (
 // confirmPatience is well within the time for which the groups remember a transaction that has ended.
 const confirmPatience = 20 * time.Second
 
-// CommitIn stores offsets that count when a transaction commits. It calls confirm for the transaction, which must be open and have
-// the group as a participant. An end that comes in between reaches the same partition, which then refuses the offsets.
-func (c *Coordinator) CommitIn(ctx context.Context, who Caller, r group.Commit, confirm func(context.Context) (group.Transaction, error)) (group.Code, error) {
+// CommitIn stores offsets that count when a transaction commits. It calls confirm for the transaction, which must be open and
+// have the group as a participant. An end that comes in between reaches the same partition, which then refuses the offsets.
+func (c *Coordinator) CommitIn(
+	ctx context.Context, who Caller, r group.Commit, confirm func(context.Context) (group.Transaction, error),
+) (group.Code, error) {
 	ctx, cancel := context.WithTimeout(ctx, confirmPatience)
 	defer cancel()
 	p, err := c.logs.Partition(ctx, partitionOf(r.Group))
@@ -24,7 +26,9 @@ func (c *Coordinator) CommitIn(ctx context.Context, who Caller, r group.Commit, 
 	if err != nil {
 		return 0, err
 	}
-	return onPartition(ctx, c, groupAt{p, r.Group}, who, func(p *partition, _ time.Time, answer func(group.Code)) { answer(p.Machine.CommitIn(t, r)) })
+	return onPartition(ctx, c, groupAt{p, r.Group}, who, func(p *partition, _ time.Time, answer func(group.Code)) {
+		answer(p.Machine.CommitIn(t, r))
+	})
 }
 
 // End commits or drops the offsets of a transaction, for its coordinator.
@@ -44,7 +48,9 @@ func (c *Coordinator) sweepTransactions(p *partition) {
 	}
 	ctx, cancel := context.WithTimeout(p.Context(), time.Minute)
 	defer cancel()
-	overdue, _ := statelog.Ask(ctx, p, func(now time.Time, answer func(map[string][]group.Transaction)) { answer(p.Machine.Overdue(now)) })
+	overdue, _ := statelog.Ask(ctx, p, func(now time.Time, answer func(map[string][]group.Transaction)) {
+		answer(p.Machine.Overdue(now))
+	})
 	for id, transactions := range overdue {
 		for _, t := range transactions {
 			if c.env.Abandoned(ctx, id, t) {

@@ -69,7 +69,8 @@ func (s *Groups) Heartbeat(now time.Time, from Member) Code {
 	if code != OK {
 		return code
 	}
-	if c.heard(now, m); c.phase == preparing {
+	c.heard(now, m)
+	if c.phase == preparing {
 		return RebalanceInProgress
 	}
 	return OK

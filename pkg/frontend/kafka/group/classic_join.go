@@ -152,7 +152,8 @@ func (c *classic) replace(now time.Time, old *classicMember, r *Join, answer fun
 		return
 	}
 	result := c.joinResult(m)
-	if result.SkipAssignment = c.leader == m.id && r.CanSkipAssignment; c.leader == m.id && !r.CanSkipAssignment {
+	result.SkipAssignment = c.leader == m.id && r.CanSkipAssignment
+	if c.leader == m.id && !r.CanSkipAssignment {
 		result.Leader, result.Members = old.id, nil // a client that saw itself as the leader would assign, to no effect
 	}
 	answer(result)

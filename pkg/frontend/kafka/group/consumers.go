@@ -97,8 +97,8 @@ func (c *consumers) checkEpoch(from Member) Code {
 	return OK
 }
 
-// checkCommit accepts an earlier epoch for the partitions that the member has held since then (KIP-1251). A commit may be under way
-// while a heartbeat raises the epoch.
+// checkCommit accepts an earlier epoch for the partitions that the member has held since then (KIP-1251). A commit may be under
+// way while a heartbeat raises the epoch.
 func (c *consumers) checkCommit(r Commit) Code {
 	code := c.checkEpoch(r.Member)
 	m := c.members[r.ID]
@@ -113,9 +113,9 @@ func (c *consumers) checkCommit(r Commit) Code {
 	return OK
 }
 
-// holdsSince returns the epoch in which a member got a partition. That is not stored. A coordinator that has not seen it takes the
-// member's previous epoch: no other member can have had the partition in between, since this one would have needed two new epochs
-// to give it up and to get it back.
+// holdsSince returns the epoch in which a member got a partition. That is not stored. A coordinator that has not seen it takes
+// the member's previous epoch: no other member can have had the partition in between, since this one would have needed two new
+// epochs to give it up and to get it back.
 func (m *consumer) holdsSince(p Partition) (epoch int32, holds bool) {
 	if !m.assigned.has(p) && !m.revoking.has(p) {
 		return 0, false
@@ -193,7 +193,8 @@ func (c *consumers) reconcile(now time.Time, m *consumer, r *ConsumerHeartbeat) 
 	if len(m.revoking) > 0 && (!r.HasOwned || slices.ContainsFunc(r.Owned, m.revoking.has)) {
 		return
 	}
-	if m.revoking = m.assigned.without(m.target); len(m.revoking) > 0 {
+	m.revoking = m.assigned.without(m.target)
+	if len(m.revoking) > 0 {
 		m.assigned = m.assigned.without(m.revoking)
 		m.revokeBy = c.tickAt(now.Add(m.rebalanceTimeout))
 		return

@@ -47,7 +47,8 @@ func (s *Groups) ConsumerHeartbeat(now time.Time, r ConsumerHeartbeat) ConsumerR
 	}
 	switch g := s.byID[r.Group]; {
 	case g != nil && len(g.classic.members) > 0:
-		return refusal(GroupIDNotFound, "The group has members of the classic protocol. Stop them all before the first one of the consumer protocol joins.")
+		return refusal(GroupIDNotFound,
+			"The group has members of the classic protocol. Stop them all before the first one of the consumer protocol joins.")
 	case g == nil && r.Generation != joinEpoch:
 		return refusal(UnknownMemberID, "The group does not exist.")
 	}
@@ -93,7 +94,8 @@ func (c *consumers) find(r *ConsumerHeartbeat) (*consumer, ConsumerResult) {
 		return nil, refusal(UnknownMemberID, "The member is not in the group.")
 	case r.Generation < 0 || r.Generation == m.epoch:
 	case r.Generation != m.previousEpoch || !r.HasOwned || len(partitionSet(r.Owned).without(m.assigned)) > 0:
-		return nil, refusal(FencedMemberEpoch, "The member's epoch is %d, not %d. It must give up its partitions and join again.", m.epoch, r.Generation)
+		return nil, refusal(FencedMemberEpoch, "The member's epoch is %d, not %d. It must give up its partitions and join again.",
+			m.epoch, r.Generation)
 	}
 	return m, ConsumerResult{}
 }
@@ -138,7 +140,9 @@ func (c *consumers) advance(now time.Time, m *consumer, r *ConsumerHeartbeat) Co
 	m.client, m.rack, m.assignor = r.Client, cmp.Or(r.Rack, m.rack), cmp.Or(r.Assignor, m.assignor)
 	m.rebalanceTimeout = cmp.Or(max(r.RebalanceTimeout, 0), m.rebalanceTimeout)
 	m.subscription = Subscription{sortedSet(r.Subscription.Names), r.Subscription.Regex}
-	m.topics = slices.Compact(slices.SortedFunc(slices.Values(r.Topics), func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) }))
+	m.topics = slices.Compact(slices.SortedFunc(slices.Values(r.Topics), func(a, b Topic) int {
+		return cmp.Compare(a.Name, b.Name)
+	}))
 	if m.isNew || m.assignor != before.assignor || !slices.Equal(m.topics, before.topics) {
 		m.isNew = false
 		c.nextEpoch(now)

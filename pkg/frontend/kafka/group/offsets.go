@@ -202,7 +202,8 @@ func (g *group) dropOffset(topic string, partition int32) bool {
 		return false
 	}
 	_, found := t.partitions[partition]
-	if delete(t.partitions, partition); len(t.partitions) == 0 {
+	delete(t.partitions, partition)
+	if len(t.partitions) == 0 {
 		delete(g.offsets, topic)
 		g.scope = nil
 	}

@@ -44,7 +44,8 @@ func (o *Options) Validate() error {
 	}
 	check(o.InitialRebalanceDelay >= 0, "the initial rebalance delay of groups is negative: %s", o.InitialRebalanceDelay)
 	check(0 < o.MinSessionTimeout && o.MinSessionTimeout <= o.MaxSessionTimeout,
-		"the least session timeout of groups (%s) must be positive and at most the greatest (%s)", o.MinSessionTimeout, o.MaxSessionTimeout)
+		"the least session timeout of groups (%s) must be positive and at most the greatest (%s)",
+		o.MinSessionTimeout, o.MaxSessionTimeout)
 	check(0 < o.ConsumerHeartbeatInterval && o.ConsumerHeartbeatInterval < o.ConsumerSessionTimeout,
 		"the heartbeat interval of consumer groups (%s) must be positive and below their session timeout (%s)",
 		o.ConsumerHeartbeatInterval, o.ConsumerSessionTimeout)

@@ -20,7 +20,8 @@ type pending struct {
 	offsets []Offset
 }
 
-// rememberEnds is how long CommitIn refuses a transaction that has ended. Its callers take less from its confirmation to the call.
+// rememberEnds is how long CommitIn refuses a transaction that has ended. Its callers take less from its confirmation to the
+// call.
 const rememberEnds = 2 * time.Minute
 
 // recentEnds has the last transaction that has ended, by producer. It is not stored.
@@ -40,7 +41,8 @@ func (e *recentEnds) has(t Transaction) bool {
 	return t.Serial <= max(e.newer[t.ProducerID], e.older[t.ProducerID])
 }
 
-// CommitIn stores offsets, all or none, that count when their transaction commits. A producer that names no member is not checked.
+// CommitIn stores offsets, all or none, that count when their transaction commits. A producer that names no member is not
+// checked.
 func (s *Groups) CommitIn(t Transaction, r Commit) Code {
 	switch code := s.checkProducer(r); {
 	case code != OK || len(r.Offsets) == 0:
@@ -120,7 +122,8 @@ func (g *group) supersedePending(newer []Offset) {
 }
 
 func (g *group) putPending(p pending) {
-	if g.scope = nil; len(p.offsets) == 0 {
+	g.scope = nil
+	if len(p.offsets) == 0 {
 		delete(g.pending, p.ProducerID)
 	} else {
 		g.pending[p.ProducerID] = p

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// withPending runs steps on a group, which is replaced by one from its log after each. It returns the committed and the pending offsets.
+// withPending runs steps on a group, which is replaced by one from its log after each. It returns the committed and the pending
+// offsets.
 func withPending(t *testing.T, steps ...func(*Groups, time.Time)) (committed, pending []int64) {
 	t.Helper()
 	now, s := time.UnixMilli(1e12), New(Options{}, nil)
@@ -56,17 +57,26 @@ func TestOffsetsInTransactions(t *testing.T) {
 		steps              []step
 		committed, pending []int64
 	}{
-		"open":                     {[]step{plain(at(0, 1)), in(1, at(0, 2), OK)}, []int64{1}, []int64{2}},
-		"committed":                {[]step{in(1, at(0, 1), OK), in(1, at(1, 2), OK), in(1, at(0, 3), OK), end(1, true)}, []int64{3, 2}, nil},
-		"aborted":                  {[]step{plain(at(0, 1)), in(1, at(0, 2), OK), end(1, false)}, []int64{1}, nil},
-		"a later commit stays":     {[]step{in(1, at(0, 1), OK), in(1, at(1, 2), OK), plain(at(0, 3)), end(1, true)}, []int64{3, 2}, nil},
-		"a repeated end":           {[]step{in(1, at(0, 1), OK), end(1, true), in(2, at(0, 2), OK), end(1, true)}, []int64{1}, []int64{2}},
+		"open": {[]step{plain(at(0, 1)), in(1, at(0, 2), OK)}, []int64{1}, []int64{2}},
+		"committed": {
+			[]step{in(1, at(0, 1), OK), in(1, at(1, 2), OK), in(1, at(0, 3), OK), end(1, true)}, []int64{3, 2}, nil,
+		},
+		"aborted": {[]step{plain(at(0, 1)), in(1, at(0, 2), OK), end(1, false)}, []int64{1}, nil},
+		"a later commit stays": {
+			[]step{in(1, at(0, 1), OK), in(1, at(1, 2), OK), plain(at(0, 3)), end(1, true)}, []int64{3, 2}, nil,
+		},
+		"a repeated end": {
+			[]step{in(1, at(0, 1), OK), end(1, true), in(2, at(0, 2), OK), end(1, true)}, []int64{1}, []int64{2},
+		},
 		"offsets after the end":    {[]step{end(1, false), in(1, at(0, 1), InvalidTransactionState)}, nil, nil},
 		"one that has never ended": {[]step{in(1, at(0, 1), OK), in(2, at(1, 2), OK), end(2, true)}, []int64{2}, nil},
 		"a member that is gone":    {[]step{plain(at(0, 5)), in(1, zombie, UnknownMemberID)}, []int64{5}, nil},
-		"no deletion meanwhile":    {[]step{in(1, at(0, 1), OK), func(s *Groups, _ time.Time) { s.Delete("g") }, end(1, true)}, []int64{1}, nil},
+		"no deletion meanwhile": {
+			[]step{in(1, at(0, 1), OK), func(s *Groups, _ time.Time) { s.Delete("g") }, end(1, true)}, []int64{1}, nil,
+		},
 	} {
-		if committed, pending := withPending(t, c.steps...); !slices.Equal(committed, c.committed) || !slices.Equal(pending, c.pending) {
+		if committed, pending := withPending(t, c.steps...); !slices.Equal(committed, c.committed) ||
+			!slices.Equal(pending, c.pending) {
 			t.Errorf("%s: %v are committed and %v pending", name, committed, pending)
 		}
 	}

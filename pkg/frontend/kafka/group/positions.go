@@ -37,8 +37,9 @@ func (s *Groups) Positions() (all []Position, revision uint64) {
 	return all, s.revision
 }
 
-// Revision returns the number of the last change to a group's positions, other than an offset that has moved forward. Topics that go
-// by the Positions of that revision or a later one keep everything that the group needs. Revisions are not stored, and begin at 1.
+// Revision returns the number of the last change to a group's positions, other than an offset that has moved forward. Topics that
+// go by the Positions of that revision or a later one keep everything that the group needs. Revisions are not stored, and begin
+// at 1.
 func (s *Groups) Revision(groupID string) uint64 {
 	if g := s.byID[groupID]; g != nil {
 		return g.revision

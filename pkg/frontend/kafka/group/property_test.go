@@ -28,7 +28,8 @@ type classicClient struct {
 
 func (c *classicClient) act(r *rig, lose func() bool) {
 	refused := func(code Code) {
-		if c.next = "join"; code == UnknownMemberID || code == FencedInstanceID {
+		c.next = "join"
+		if code == UnknownMemberID || code == FencedInstanceID {
 			c.ID = ""
 		}
 	}
@@ -42,13 +43,17 @@ func (c *classicClient) act(r *rig, lose func() bool) {
 	switch c.next {
 	case "join":
 		c.next = "wait"
-		join := Join{Member: c.Member, SessionTimeout: 10 * time.Second, RebalanceTimeout: 20 * time.Second, RequireID: true, CanSkipAssignment: true}
+		join := Join{
+			Member: c.Member, SessionTimeout: 10 * time.Second, RebalanceTimeout: 20 * time.Second, RequireID: true,
+			CanSkipAssignment: true,
+		}
 		join.ProtocolType, join.Protocols, join.Topics = "consumer", []Protocol{{Name: "range"}}, []string{"t"}
 		r.s.Join(r.now, join, func(j JoinResult) {
 			if !answered("join") {
 				return
 			}
-			if c.ID, c.Generation, c.members, c.next = j.MemberID, j.Generation, j.Members, "sync"; j.Code != OK {
+			c.ID, c.Generation, c.members, c.next = j.MemberID, j.Generation, j.Members, "sync"
+			if j.Code != OK {
 				refused(j.Code)
 			}
 		})
@@ -127,10 +132,12 @@ func TestRandomClassicGroups(t *testing.T) {
 			return r.s.Describe("g")
 		}
 		settled := calm()
-		if settled.State != "Stable" || len(settled.Members) != len(clients) || slices.ContainsFunc(clients, func(c *classicClient) bool { return c.next != "heartbeat" }) {
+		if settled.State != "Stable" || len(settled.Members) != len(clients) ||
+			slices.ContainsFunc(clients, func(c *classicClient) bool { return c.next != "heartbeat" }) {
 			t.Fatalf("the group does not settle: %+v", settled)
 		}
-		if move(); calm().Generation != settled.Generation {
+		move()
+		if calm().Generation != settled.Generation {
 			t.Fatal("a move has caused a rebalance")
 		}
 	})
@@ -268,8 +275,11 @@ func FuzzApply(f *testing.F) {
 	s := New(Options{}, func() string { return "1" })
 	now := time.Unix(1, 0)
 	s.Commit(now, Commit{Member: Member{Group: "a", Generation: -1}, Offsets: []Offset{{Topic: "t"}}})
-	s.Join(now, Join{Member: Member{Group: "b"}, SessionTimeout: time.Minute, ProtocolType: "p", Protocols: []Protocol{{Name: "q"}}}, func(JoinResult) {})
-	s.ConsumerHeartbeat(now, ConsumerHeartbeat{Member: Member{Group: "c"}, RebalanceTimeout: 1, Topics: []Topic{{"t", idOf("t"), 2}}})
+	s.Join(now, Join{Member: Member{Group: "b"}, SessionTimeout: time.Minute, ProtocolType: "p", Protocols: []Protocol{{Name: "q"}}},
+		func(JoinResult) {})
+	s.ConsumerHeartbeat(now, ConsumerHeartbeat{
+		Member: Member{Group: "c"}, RebalanceTimeout: 1, Topics: []Topic{{"t", idOf("t"), 2}},
+	})
 	records := s.Changes()
 	for _, bad := range [][]byte{records[:len(records)-1], {2 * byte(offsetRemoved+1), 0}} {
 		if err := New(Options{}, nil).Apply(bad); !errors.Is(err, ErrBadRecord) {

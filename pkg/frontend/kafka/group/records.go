@@ -71,7 +71,8 @@ func (s *Groups) Apply(records []byte) error {
 		at := len(records) - len(c.B)
 		recordcodec.Number(&c.Codec, &k)
 		c.Text(&id)
-		if s.getOrAdd(id).apply(k, c); c.Bad() {
+		s.getOrAdd(id).apply(k, c)
+		if c.Bad() {
 			return fmt.Errorf("%w: kind %d at byte %d of %d", ErrBadRecord, k, at, len(records))
 		}
 	}
@@ -84,7 +85,8 @@ func (g *group) apply(k kind, c *codec) {
 	g.scope = nil
 	switch k {
 	case groupHeader:
-		if g.header(c); g.classic.phase > stable {
+		g.header(c)
+		if g.classic.phase > stable {
 			c.Fail()
 		}
 	case groupRemoved:
@@ -95,7 +97,8 @@ func (g *group) apply(k kind, c *codec) {
 		g.classic.members[m.id] = m
 	case consumerPut:
 		m := &consumer{}
-		if m.fields(c); m.assignor != "" && assignorTable[m.assignor] == nil {
+		m.fields(c)
+		if m.assignor != "" && assignorTable[m.assignor] == nil {
 			c.Fail()
 		}
 		g.consumers.members[m.id] = m

@@ -31,7 +31,8 @@ func (g *group) currentScope() *Scope {
 		for _, name := range m.topics {
 			topics[name] = true
 		}
-		if sc.opaque = sc.opaque || m.opaque; len(m.topics) == 0 {
+		sc.opaque = sc.opaque || m.opaque
+		if len(m.topics) == 0 {
 			sc.Roles = append(sc.Roles, m.client.Role)
 		}
 	}

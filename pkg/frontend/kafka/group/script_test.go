@@ -23,7 +23,10 @@ type rig struct {
 
 func newRig(t *testing.T, o Options) *rig {
 	r := &rig{t: t, now: time.Unix(1_700_000_000, 0)}
-	r.s = New(o, func() string { r.ids++; return strconv.Itoa(r.ids) })
+	r.s = New(o, func() string {
+		r.ids++
+		return strconv.Itoa(r.ids)
+	})
 	return r
 }
 
@@ -110,9 +113,15 @@ func (s *script) duration(text string) time.Duration {
 	return d
 }
 
-func atoi(text string) int32 { n, _ := strconv.Atoi(text); return int32(n) }
+func atoi(text string) int32 {
+	n, _ := strconv.Atoi(text)
+	return int32(n)
+}
 
-func idOf(topic string) (id TopicID) { copy(id[:], topic); return id }
+func idOf(topic string) (id TopicID) {
+	copy(id[:], topic)
+	return id
+}
 
 func showPartitions(ps []Partition) (out []string) {
 	for _, p := range ps {
@@ -197,7 +206,8 @@ func (s *script) join(name string, from Member) {
 		SessionTimeout: s.duration(s.arg("session", "10s")), RebalanceTimeout: time.Minute,
 		RequireID: s.td.HasArg("require-id"), CanSkipAssignment: s.td.HasArg("can-skip"),
 	}
-	if r.Opaque = r.ProtocolType != "consumer"; !r.Opaque {
+	r.Opaque = r.ProtocolType != "consumer"
+	if !r.Opaque {
 		r.Topics = strings.Fields(s.arg("topics", "t"))
 	}
 	for _, p := range strings.Fields(s.arg("protocols", "range")) {
@@ -211,14 +221,17 @@ func (s *script) join(name string, from Member) {
 			s.say("%s joined: %s", name, codeNames[r.Code])
 			return
 		}
-		s.say("%s joined: as %s in %d, %s, led by %s, sees %d, skip %t", name, r.MemberID, r.Generation, r.Protocol, r.Leader, len(r.Members), r.SkipAssignment)
+		s.say("%s joined: as %s in %d, %s, led by %s, sees %d, skip %t", name, r.MemberID, r.Generation, r.Protocol, r.Leader,
+			len(r.Members), r.SkipAssignment)
 	})
 }
 
 func (s *script) beat(name string, from Member) {
 	from.ID = cmp.Or(from.ID, name)
 	s.topics[name] = s.arg("topics", s.topics[name])
-	r := ConsumerHeartbeat{Member: from, Assignor: s.arg("assignor", ""), RebalanceTimeout: 20 * time.Second, HasOwned: s.td.HasArg("owned")}
+	r := ConsumerHeartbeat{
+		Member: from, Assignor: s.arg("assignor", ""), RebalanceTimeout: 20 * time.Second, HasOwned: s.td.HasArg("owned"),
+	}
 	for _, text := range strings.Fields(s.topics[name]) {
 		topic, n, _ := strings.Cut(text, ":")
 		r.Topics = append(r.Topics, Topic{topic[:1], idOf(topic), atoi(n)})

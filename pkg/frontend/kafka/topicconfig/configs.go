@@ -33,7 +33,9 @@ func (c Configs) Change(op kmsg.IncrementalAlterConfigOp, name string, value *st
 		next, err = d.parse(c.value(name) + "," + next)
 	case op == kmsg.IncrementalAlterConfigOpSubtract:
 		unwanted := items(next)
-		next = strings.Join(slices.DeleteFunc(items(c.value(name)), func(item string) bool { return slices.Contains(unwanted, item) }), ",")
+		next = strings.Join(slices.DeleteFunc(items(c.value(name)), func(item string) bool {
+			return slices.Contains(unwanted, item)
+		}), ",")
 	default:
 		err = fmt.Errorf("%w: there is no operation %d for %s", ErrInvalid, op, name)
 	}

@@ -52,7 +52,9 @@ type definition struct {
 }
 
 func long(name, fallback string, least int64, ofBroker string) definition {
-	return definition{name: name, kind: kmsg.ConfigTypeLong, fallback: fallback, least: least, most: math.MaxInt64, ofBroker: ofBroker}
+	return definition{
+		name: name, kind: kmsg.ConfigTypeLong, fallback: fallback, least: least, most: math.MaxInt64, ofBroker: ofBroker,
+	}
 }
 
 func integer(name, fallback string, least, most int64, ofBroker string) definition {
@@ -69,7 +71,10 @@ func choice(name, ofBroker string, values ...string) definition {
 }
 
 var definitionTable = []definition{
-	{name: cleanupPolicy, kind: kmsg.ConfigTypeList, fallback: "delete", choices: []string{"compact", "delete"}, ofBroker: "log.cleanup.policy"},
+	{
+		name: cleanupPolicy, kind: kmsg.ConfigTypeList, fallback: "delete", choices: []string{"compact", "delete"},
+		ofBroker: "log.cleanup.policy",
+	},
 	integer("compression.gzip.level", "-1", -1, 9, ""),
 	integer("compression.lz4.level", "9", 1, 17, ""),
 	choice(compressionType, "compression.type", "producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),

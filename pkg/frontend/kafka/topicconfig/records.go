@@ -8,7 +8,8 @@ import (
 )
 
 var codecNames = map[string]kafkabatch.Codec{
-	"uncompressed": kafkabatch.None, "gzip": kafkabatch.Gzip, "snappy": kafkabatch.Snappy, "lz4": kafkabatch.LZ4, "zstd": kafkabatch.Zstd,
+	"uncompressed": kafkabatch.None, "gzip": kafkabatch.Gzip, "snappy": kafkabatch.Snappy, "lz4": kafkabatch.LZ4,
+	"zstd": kafkabatch.Zstd,
 }
 
 // BatchRules returns what the policies in force ask of a batch that comes at a time, in ms. It does not allocate.

@@ -40,8 +40,8 @@ func New(c Configs, maxMessageSize int) Topic {
 	}}
 }
 
-// Check refuses configs that could not act as they do in Kafka. It looks only at those that differ from before, so that a topic which
-// has such a config already can still be changed.
+// Check refuses configs that could not act as they do in Kafka. It looks only at those that differ from before, so that a topic
+// which has such a config already can still be changed.
 func (c Configs) Check(before Configs, maxMessageSize int) error {
 	changed := func(name string) bool { return c[name] != before[name] }
 	switch {
@@ -123,7 +123,8 @@ func fromPolicies(p policy.Policies) Configs {
 		}
 	}
 	if bytes := p.CompactionThreshold; bytes != nil {
-		if c[cleanupPolicy] = "delete"; *bytes > 0 {
+		c[cleanupPolicy] = "delete"
+		if *bytes > 0 {
 			c[cleanupPolicy] = "compact"
 		}
 	}
@@ -153,8 +154,8 @@ func (t Topic) Configs() Configs {
 	return c
 }
 
-// compactsOnlyForPulsar reports a Kafka topic whose cleanup.policy lacks compact. A threshold set for Pulsar's table views does not
-// change that, since Kafka's consumers still get every record that the log has.
+// compactsOnlyForPulsar reports a Kafka topic whose cleanup.policy lacks compact. A threshold set for Pulsar's table views does
+// not change that, since Kafka's consumers still get every record that the log has.
 func (t Topic) compactsOnlyForPulsar() bool {
 	return t.Own.HasKafkasCleanupPolicy() && t.Own.CompactionThreshold != nil && (t.Own.Kafka == nil || !t.Own.Kafka.NeedsKeys)
 }
@@ -238,7 +239,8 @@ func (t Topic) keepInheritedRetention(before, next Configs) {
 	}
 }
 
-// storedAfterCompaction is stored for a topic that may have been compacted. Once it only deletes, retention ends what compaction has left.
+// storedAfterCompaction is stored for a topic that may have been compacted. Once it only deletes, retention ends what compaction
+// has left.
 func (c Configs) storedAfterCompaction() *policy.KafkaTopic {
 	k := c.stored()
 	if compacts, _ := c.cleanup(); !compacts {

@@ -80,12 +80,14 @@ func TestConfigsAsPolicies(t *testing.T) {
 
 func TestBadConfigs(t *testing.T) {
 	for _, pair := range []string{
-		"retention=1", "retention.ms=-2", "retention.ms=1h", "retention.ms=", "cleanup.policy=compact,keep", "max.message.bytes=3000000000",
+		"retention=1", "retention.ms=-2", "retention.ms=1h", "retention.ms=", "cleanup.policy=compact,keep",
+		"max.message.bytes=3000000000",
 		"message.timestamp.type=logappendtime", "preallocate=yes", "min.cleanable.dirty.ratio=NaN", "min.cleanable.dirty.ratio=1.1",
 	} {
 		name, value, _ := strings.Cut(pair, "=")
 		c := Configs{}
-		if err := c.Change(kmsg.IncrementalAlterConfigOpSet, name, &value); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), name) || len(c) > 0 {
+		err := c.Change(kmsg.IncrementalAlterConfigOpSet, name, &value)
+		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), name) || len(c) > 0 {
 			t.Errorf("%s: %v, %v", pair, err, c)
 		}
 	}

@@ -73,7 +73,8 @@ func compareAckSet(t *testing.T, set *ackSet, model map[ledger.Position]bool, p 
 	n := 0
 	for r := range set.ranges() {
 		for e := r.first; e <= r.last; e++ {
-			if n++; !model[ledger.Position{Ledger: r.ledger, Entry: e}] {
+			n++
+			if !model[ledger.Position{Ledger: r.ledger, Entry: e}] {
 				t.Fatalf("range %v holds too much", r)
 			}
 		}

@@ -46,7 +46,8 @@ func (c *Cursor) DeleteBatchIndexes(p ledger.Position, unacked []int64) (left []
 		return left, nil
 	}
 	limit := c.set.env.Settings.MaxBatchDeletedIndexes
-	if was == nil && c.state.batches.len() >= limit || len(left) > maxBatchWords || c.state.batches.words+len(left) > meanBatchWords*limit {
+	if was == nil && c.state.batches.len() >= limit || len(left) > maxBatchWords ||
+		c.state.batches.words+len(left) > meanBatchWords*limit {
 		c.log.Counters.BatchesTruncated.Add(1)
 		return nil, fmt.Errorf("%w: %d batches", logerror.ErrTooManyBatches, c.state.batches.len())
 	}

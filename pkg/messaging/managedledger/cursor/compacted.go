@@ -47,7 +47,8 @@ func (cp *compactedPosition) find(p ledger.Position) (int, bool) {
 
 // ReadCompacted chooses whether Read starts in the compacted ledger. Rewind must follow.
 func (c *Cursor) ReadCompacted(on bool) {
-	if c.state.compacted = nil; on {
+	c.state.compacted = nil
+	if on {
 		c.state.compacted = &compactedPosition{}
 	}
 	if on && c.logOnly.Swap(false) {
@@ -80,7 +81,8 @@ func (r *reader) tryCompacted(s sharedlog.Snapshot) bool {
 	if compacted == nil || compacted.Horizon.Less(cp.next) || cp.inLog && cp.next.Ledger >= s.First().Ledger {
 		return false
 	}
-	if cp.inLog = false; compacted.Last.Less(cp.next) {
+	cp.inLog = false
+	if compacted.Last.Less(cp.next) {
 		cp.next, cp.scanned = compacted.Horizon.Following(), compacted.Horizon
 		r.state.read = ledger.MaxPosition(r.state.read, cp.next)
 		if r.state.deleteCompactedOut(s) {
@@ -107,7 +109,9 @@ func (r *reader) tryCompacted(s sharedlog.Snapshot) bool {
 	return true
 }
 
-func (r *reader) fetchedCompacted(generation int, from *ledgerlist.Compacted, index int64, kept []sharedlog.CompactedEntry, err error) {
+func (r *reader) fetchedCompacted(
+	generation int, from *ledgerlist.Compacted, index int64, kept []sharedlog.CompactedEntry, err error,
+) {
 	cp, out := r.state.compacted, r.out[:0]
 	stale := r.closed || generation != r.generation || from != r.shared.Compacted.Load()
 	if !stale && !r.state.durable() {

@@ -57,7 +57,8 @@ func (c *Cursor) SetProperties(properties map[string]string, done func(error)) {
 		answer(done, logerror.ErrClosed)
 		return
 	}
-	if c.properties = properties; c.store != nil {
+	c.properties = properties
+	if c.store != nil {
 		c.store.propertiesChanged = true
 	}
 	c.persist(true, done)

@@ -553,7 +553,10 @@ func TestNonDurableCursorStoresNothing(t *testing.T) {
 		commits, creates := w.Cluster.Count(bookietest.Commit), w.Cluster.Count(bookietest.Create)
 		logtest.On(n.Sub, func() {
 			answered := 0
-			receipt := func(err error) { logtest.MustBe(t, err, nil); answered++ }
+			receipt := func(err error) {
+				logtest.MustBe(t, err, nil)
+				answered++
+			}
 			c.Delete([]ledger.Position{n.Results()[2].Pos}, receipt)
 			c.MarkDelete(n.Results()[0].Pos, receipt)
 			c.Seek(ledger.Earliest, receipt)

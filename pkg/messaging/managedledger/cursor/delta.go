@@ -39,8 +39,11 @@ func (c *changes) reset() { *c = changes{acks: c.acks[:0], batches: c.batches[:0
 
 // content returns the content of a delta.
 func (c *changes) content(d *ackState) recordContent {
-	c.acks = slices.DeleteFunc(c.acks, func(p ledger.Position) bool { return !d.mark.Less(p) }) // usually nearly all, which saves sorting them
-	return recordContent{mark: d.effectiveMark(), ranges: ackedRanges(c.acks, d.mark), batches: changedBatches(c.batches, d), notes: c.notes}
+	// usually nearly all, which saves sorting them
+	c.acks = slices.DeleteFunc(c.acks, func(p ledger.Position) bool { return !d.mark.Less(p) })
+	return recordContent{
+		mark: d.effectiveMark(), ranges: ackedRanges(c.acks, d.mark), batches: changedBatches(c.batches, d), notes: c.notes,
+	}
 }
 
 // ackedRanges yields the entries after mark as maximal ranges. It sorts the list.
@@ -89,7 +92,9 @@ type chain struct {
 const maxRecordBytes = 6 << 20
 
 // next encodes the changes as the record for an entry of a ledger: a delta if possible, else a full record.
-func (c *chain) next(ref ledger.Ref, entry ledger.EntryID, d *ackState, since *changes, limits recordLimits) (record []byte, over overflow) {
+func (c *chain) next(
+	ref ledger.Ref, entry ledger.EntryID, d *ackState, since *changes, limits recordLimits,
+) (record []byte, over overflow) {
 	defer since.reset()
 	if c.length > 0 && !since.full {
 		l := recordLink{ledger: ref.ID, entry: entry, distance: c.length, parent: c.sum}

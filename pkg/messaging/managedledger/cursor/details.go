@@ -23,11 +23,13 @@ func (c *Cursor) Details() Details {
 	c.assertCurrent()
 	s := c.state.snapshot()
 	d := Details{
-		Mark: c.state.mark, Read: s.Ceil(c.state.read), Backlog: c.Backlog(), SinceMark: s.Rank(c.state.read.Preceding()) - s.Rank(c.state.mark) + 1,
-		Ledger: -1, LastEntry: -1, Waiting: c.reader.phase == readWaiting, Fetching: c.reader.phase == readFetching,
+		Mark: c.state.mark, Read: s.Ceil(c.state.read), Backlog: c.Backlog(),
+		SinceMark: s.Rank(c.state.read.Preceding()) - s.Rank(c.state.mark) + 1,
+		Ledger:    -1, LastEntry: -1, Waiting: c.reader.phase == readWaiting, Fetching: c.reader.phase == readFetching,
 	}
 	for r := range c.state.acks.ranges() {
-		if d.Ranges++; d.Ranges <= maxRangesShown {
+		d.Ranges++
+		if d.Ranges <= maxRangesShown {
 			d.Deleted = append(d.Deleted, [2]ledger.Position{{Ledger: r.ledger, Entry: r.first - 1}, {Ledger: r.ledger, Entry: r.last}})
 		}
 	}

@@ -7,9 +7,9 @@ import (
 )
 
 // Bisect does a binary search of the log until at most least entries are left, and gives done the first of them. It continues
-// after an entry for which precedes is true, and otherwise before it. So precedes is true for the entry before the result, if there
-// is one, even if the entries are not sorted. The cursor must have nothing deleted. done runs on the cursor's executor, possibly
-// inline, and never after Close.
+// after an entry for which precedes is true, and otherwise before it. So precedes is true for the entry before the result, if
+// there is one, even if the entries are not sorted. The cursor must have nothing deleted. done runs on the cursor's executor,
+// possibly inline, and never after Close.
 func (c *Cursor) Bisect(least int64, precedes func(payload []byte) bool, done func(ledger.Position, error)) {
 	c.assertCurrent()
 	if c.closed {

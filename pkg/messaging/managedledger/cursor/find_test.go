@@ -62,7 +62,8 @@ func TestBisectOfNothing(t *testing.T) {
 		done := 0
 		logtest.On(n.Sub, func() {
 			c.Bisect(0, nil, func(_ ledger.Position, err error) {
-				if done++; err != nil {
+				done++
+				if err != nil {
 					t.Error(err)
 				}
 			})

@@ -75,7 +75,9 @@ func CreateOps(key string, cursors []metadata.Item) ([]metadata.Operation, error
 		if !ok || err != nil {
 			return nil, fmt.Errorf("%w: %s", logerror.ErrCorrupt, item.Key)
 		}
-		value, err := (&storedInfo{State: state, Properties: model.Properties, CreatedAt: time.Now().UnixMilli(), LogOnly: true}).encode()
+		value, err := (&storedInfo{
+			State: state, Properties: model.Properties, CreatedAt: time.Now().UnixMilli(), LogOnly: true,
+		}).encode()
 		if err != nil {
 			return nil, err
 		}

@@ -17,8 +17,8 @@ func (c *Cursor) RestateNotes(restate func() []byte) {
 	c.state.notes, c.state.restate = nil, restate
 }
 
-// AddNote adds a note. done is as in MarkDelete, and also covers all earlier changes. Since a record is written in any case, it also
-// proves that no other owner has the cursor.
+// AddNote adds a note. done is as in MarkDelete, and also covers all earlier changes. Since a record is written in any case, it
+// also proves that no other owner has the cursor.
 func (c *Cursor) AddNote(note []byte, done func(error)) {
 	c.assertCurrent()
 	if c.closed {

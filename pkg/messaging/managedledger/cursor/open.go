@@ -47,7 +47,9 @@ func (o *opening) begin(listed metadata.Item) {
 	set := o.c.set
 	o.store = &store{c: o.c}
 	o.store.key = versionedkey.Key{Store: set.env.Store, Executor: o.c.executor, Name: metadata.CursorKey(set.env.Key, o.c.name)}
-	o.timeout = o.store.after(set.env.Settings.OpenTimeout, func() { o.finish(logerror.Timeout(set.env.Settings.OpenTimeout, o.lastErr)) })
+	o.timeout = o.store.after(set.env.Settings.OpenTimeout, func() {
+		o.finish(logerror.Timeout(set.env.Settings.OpenTimeout, o.lastErr))
+	})
 	if listed.Version != 0 {
 		o.loaded(listed)
 		return
@@ -98,7 +100,8 @@ func (o *opening) load() {
 func (o *opening) loaded(item metadata.Item) {
 	s, set := o.store, o.c.set
 	if item.Version == 0 && s.key.Version != 0 {
-		o.finish(fmt.Errorf("%w: the cursor has been deleted", logerror.ErrLost)) // by another owner, so this one must not create it again
+		// by another owner, so this one must not create it again
+		o.finish(fmt.Errorf("%w: the cursor has been deleted", logerror.ErrLost))
 		return
 	}
 	s.key.Version = item.Version
@@ -206,7 +209,8 @@ type deletion struct {
 }
 
 func (d *deletion) retry(err error) {
-	if d.tries++; d.tries == deleteTries || errors.Is(err, ledger.ErrShutdown) {
+	d.tries++
+	if d.tries == deleteTries || errors.Is(err, ledger.ErrShutdown) {
 		d.done(fmt.Errorf("managedledger: delete cursor %s of %s: %w", d.name, d.set.env.Key, err))
 		return
 	}

@@ -44,9 +44,13 @@ func TestOnlyABusyCursorHasALedger(t *testing.T) {
 			pause   time.Duration
 			entry   int64 // to acknowledge after it; 0: none
 			ledgers int
-		}{{0, 2, 0}, {quiet, 3, 0}, {time.Second, 4, 1}, {quiet - time.Second, 5, 1}, {quiet - time.Second, 0, 1}, {2 * time.Second, 0, 0}, {0, 7, 0}, {0, 8, 1}} {
+		}{
+			{0, 2, 0}, {quiet, 3, 0}, {time.Second, 4, 1}, {quiet - time.Second, 5, 1}, {quiet - time.Second, 0, 1},
+			{2 * time.Second, 0, 0}, {0, 7, 0}, {0, 8, 1},
+		} {
 			logtest.Pass(step.pause)
-			if synctest.Wait(); step.entry > 0 {
+			synctest.Wait()
+			if step.entry > 0 {
 				logtest.MustBe(t, acknowledge(n, c, step.entry), nil)
 			}
 			if got := len(w.Cluster.Ledgers()) - 1; got != step.ledgers {

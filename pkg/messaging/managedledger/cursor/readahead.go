@@ -21,8 +21,8 @@ const (
 // The size doubles with each fetch that starts where the last one ended. It resets after a seek, or when the reader is so slow
 // that the cache has evicted its entries. So what is read and wasted is not much more than what is used.
 //
-// Once fetches are large and follow each other quickly, the next starts when the reader begins with the last (prefetch). So the disk
-// works while consumers do.
+// Once fetches are large and follow each other quickly, the next starts when the reader begins with the last (prefetch). So the
+// disk works while consumers do.
 type readAhead struct {
 	first, next ledger.Position // of the last fetch, and after it
 	at          time.Duration   // when it came, by the cache's clock
@@ -52,8 +52,8 @@ func (a *readAhead) extend(want entrycache.Span, size int64, cache *entrycache.C
 	return want
 }
 
-// cacheFetched returns the entries that the Read takes, and leaves those read ahead in the cache. It caches the returned ones too:
-// other cursors may want them, and the dispatcher may postpone some.
+// cacheFetched returns the entries that the Read takes, and leaves those read ahead in the cache. It caches the returned ones
+// too: other cursors may want them, and the dispatcher may postpone some.
 func (r *reader) cacheFetched(entries []ledger.Entry, extended bool) []ledger.Entry {
 	r.ahead.record(entries, r.shared.EntryCache)
 	n := len(entries)
@@ -83,7 +83,9 @@ func (r *reader) prefetch() {
 		return
 	}
 	a.prefetching = true
-	want := entrycache.Span{Ledger: from.Ledger, First: from.Entry, Max: ledger.Limits{Entries: readAheadEntries, Bytes: readAheadBytes}}
+	want := entrycache.Span{
+		Ledger: from.Ledger, First: from.Entry, Max: ledger.Limits{Entries: readAheadEntries, Bytes: readAheadBytes},
+	}
 	r.shared.Fetch(s, want, func(entries []ledger.Entry, err error) {
 		r.executor.PostFunc(func() { r.prefetched(entries, err) })
 	})
@@ -97,7 +99,8 @@ func (r *reader) prefetched(entries []ledger.Entry, err error) {
 		r.shared.Cache(entries, 1)
 	}
 	ledger.ReleaseEntries(entries)
-	if a.prefetching = false; a.awaited {
+	a.prefetching = false
+	if a.awaited {
 		a.awaited, r.phase = false, readTrying
 		r.pump()
 	}
@@ -106,7 +109,8 @@ func (r *reader) prefetched(entries []ledger.Entry, err error) {
 // countWithin counts the leading entries that are within the limits. The first always is.
 func countWithin(entries []ledger.Entry, left ledger.Limits) int {
 	for n, e := range entries {
-		if left.Bytes -= len(e.Payload.Data); n > 0 && (n == left.Entries || left.Bytes < 0) {
+		left.Bytes -= len(e.Payload.Data)
+		if n > 0 && (n == left.Entries || left.Bytes < 0) {
 			return n
 		}
 	}

@@ -22,7 +22,8 @@ func TestCatchingUpReadsAhead(t *testing.T) {
 			var all []logtest.Done
 			for len(all) < len(r.all) {
 				got, err := r.Node.Read(r.c, step)
-				if all = append(all, got...); err != nil || len(got) == 0 || len(got) > step {
+				all = append(all, got...)
+				if err != nil || len(got) == 0 || len(got) > step {
 					t.Fatalf("%d entries for a read of %d: %v", len(got), step, err)
 				}
 			}
@@ -73,7 +74,8 @@ func TestNextFetchRunsWhileTheLastIsRead(t *testing.T) {
 			if len(got) == 0 || got[0].Pos != r.all[i].Pos {
 				t.Fatalf("%d entries at %d", len(got), i)
 			}
-			if i += len(got) - 8; cached <= int64(i+8-len(got)) {
+			i += len(got) - 8
+			if cached <= int64(i+8-len(got)) {
 				waits++
 			}
 		}

@@ -81,7 +81,8 @@ func appendRecord(b []byte, l recordLink, c recordContent, limits recordLimits) 
 	last.last = ledger.NoEntry
 	n := 0
 	for r := range c.ranges {
-		if n++; n > limits.ranges || full() {
+		n++
+		if n > limits.ranges || full() {
 			over.ranges++
 			continue
 		}
@@ -97,7 +98,8 @@ func appendRecord(b []byte, l recordLink, c recordContent, limits recordLimits) 
 	var at ledger.Position
 	n = 0
 	for p, bits := range c.batches {
-		if n++; n > limits.batches || full() {
+		n++
+		if n > limits.batches || full() {
 			over.batches++
 			continue
 		}
@@ -153,7 +155,8 @@ func (r *recovery) apply(b []byte, entry ledger.EntryID, s sharedlog.Snapshot) e
 			logerror.ErrCorrupt, entry, r.ledger, len(b), kind, l.distance)
 	}
 	d.content(&r.ackState, s)
-	if r.notes = append(r.notes, d.b...); d.bad {
+	r.notes = append(r.notes, d.b...)
+	if d.bad {
 		return fmt.Errorf("%w: cursor record of %d bytes", logerror.ErrCorrupt, len(b))
 	}
 	r.distance++

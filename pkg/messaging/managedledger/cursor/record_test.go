@@ -200,8 +200,9 @@ func TestWhatIsBeyondIsCutAndCounted(t *testing.T) {
 	if err := r.apply(b, 0, view.Snapshot()); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := r.text(), fmt.Sprint(ledger.Position{}, " {1 1 1} {1 3 3} {1 5 5} ", ledger.Position{Ledger: 1, Entry: 2}, " [5] ",
-		ledger.Position{Ledger: 1, Entry: 4}, " [5]"); got != want {
+	got, want := r.text(), fmt.Sprint(ledger.Position{}, " {1 1 1} {1 3 3} {1 5 5} ", ledger.Position{Ledger: 1, Entry: 2}, " [5] ",
+		ledger.Position{Ledger: 1, Entry: 4}, " [5]")
+	if got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	b, _, over = appendRecord(nil, recordLink{}, d.content(), recordLimits{ranges: 100, batches: 100, bytes: 80})

@@ -7,11 +7,12 @@ import (
 	"geminga/pkg/storage/ledger"
 )
 
-// ReadAt reads the entries at positions for redelivery, skipping those that are deleted or do not exist. Nearby ascending positions
-// share a request, and the entries between them go into the cache. After a failure done gets the entries read so far, and the caller
-// asks again for the rest; it gets the error only if there are none.
+// ReadAt reads the entries at positions for redelivery, skipping those that are deleted or do not exist. Nearby ascending
+// positions share a request, and the entries between them go into the cache. After a failure done gets the entries read so far,
+// and the caller asks again for the rest; it gets the error only if there are none.
 //
-// Several may be under way, also beside a Read. done may run inline, and never runs after Close; the slice and payloads are as in Read.
+// Several may be under way, also beside a Read. done may run inline, and never runs after Close; the slice and payloads are as in
+// Read.
 func (c *Cursor) ReadAt(positions []ledger.Position, done func([]ledger.Entry, error)) {
 	c.assertCurrent()
 	if c.closed {
@@ -19,7 +20,8 @@ func (c *Cursor) ReadAt(positions []ledger.Position, done func([]ledger.Entry, e
 		return
 	}
 	r := c.replay // usually only one is under way
-	if c.replay = nil; r == nil {
+	c.replay = nil
+	if r == nil {
 		r = &replay{c: c}
 	}
 	r.asked = append(r.asked[:0], positions...)

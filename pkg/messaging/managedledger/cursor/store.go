@@ -24,8 +24,8 @@ import (
 //
 //	create ──▶ append a full record ──▶ put {ledger} ──▶ delete the old ledger, send the receipts
 //
-// So the ledger that the metadata names always holds a state at least as new as any receipt. A crash before the put leaves the old
-// ledger named, and the new one orphaned.
+// So the ledger that the metadata names always holds a state at least as new as any receipt. A crash before the put leaves the
+// old ledger named, and the new one orphaned.
 type store struct {
 	c                 *Cursor
 	key               versionedkey.Key
@@ -122,7 +122,8 @@ func (s *store) after(d time.Duration, f func()) *executor.Timer {
 func (s *store) write() {
 	executor.StopTimer(&s.flushTimer)
 	quiet := s.ledger.ID == 0 && s.putIfQuiet()
-	if s.wrote = time.Now(); quiet {
+	s.wrote = time.Now()
+	if quiet {
 		return
 	}
 	s.phase = storeWriting
@@ -152,7 +153,8 @@ func (s *store) nextRecord(ref ledger.Ref, entry ledger.EntryID) []byte {
 	if over != (overflow{}) {
 		s.countTruncated(over)
 		if !s.truncated {
-			s.c.set.env.Logger.Warn("cursor has more acknowledged ranges than are kept: those beyond will be delivered again after a crash",
+			s.c.set.env.Logger.Warn(
+				"cursor has more acknowledged ranges than are kept: those beyond will be delivered again after a crash",
 				"cursor", s.c.name, "ranges", over.ranges, "batches", over.batches)
 		}
 	}
@@ -265,7 +267,8 @@ func (a *stateAppend) handle(err error) {
 		s.avoid = s.ledger.Group
 		s.abandonLedger()
 		s.attempts = 0
-		if s.failures++; s.failures < 2 {
+		s.failures++
+		if s.failures < 2 {
 			s.create()
 		} else {
 			s.createLater(versionedkey.Backoff(s.failures))

@@ -28,8 +28,8 @@ func (o *Options) EnsureDefaults() {
 // Cache holds recent entries of all managed ledgers of a broker within one budget. Any goroutine may call it.
 //
 // Entries are stored in pooled blocks of 64 consecutive entries, which costs one map lookup per block and no allocation.
-// Each shard queues its blocks by age, and evicts whole blocks from the head. What was fetched from the bookies begins in a queue of
-// its own, so that a backlog passes through little memory while newer entries wait for its reader. Blocks are evicted:
+// Each shard queues its blocks by age, and evicts whole blocks from the head. What was fetched from the bookies begins in a queue
+// of its own, so that a backlog passes through little memory while newer entries wait for its reader. Blocks are evicted:
 //
 //   - After the TTL (Sweep). A block that had an insert within the TTL moves to the tail instead. So does one with expected
 //     reads, up to maxExtensions times as in Pulsar, while an eighth of the budget is free. Otherwise a consumer that lags

@@ -118,7 +118,8 @@ func (s *shard) evictFrom(q *blockQueue, taken *block, decide func(*block) evict
 		if v == stop {
 			break
 		}
-		if q.head = b.next; q.head == nil {
+		q.head = b.next
+		if q.head == nil {
 			q.tail = nil
 		}
 		if v == requeue {

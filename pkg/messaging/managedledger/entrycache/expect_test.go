@@ -63,7 +63,10 @@ func TestCacheEvictsWhatAllHaveRead(t *testing.T) {
 		readers, reads int
 		pause          time.Duration
 		want           int
-	}{{1, 1, earlyEvictionDelay / 8, earlyEvictionBytes}, {2, 2, earlyEvictionDelay / 8, earlyEvictionBytes}, {0, 0, earlyEvictionDelay / 8, earlyEvictionBytes}, {2, 1, earlyEvictionDelay / 8, all}, {1, 1, 0, all}} {
+	}{
+		{1, 1, earlyEvictionDelay / 8, earlyEvictionBytes}, {2, 2, earlyEvictionDelay / 8, earlyEvictionBytes},
+		{0, 0, earlyEvictionDelay / 8, earlyEvictionBytes}, {2, 1, earlyEvictionDelay / 8, all}, {1, 1, 0, all},
+	} {
 		inCache(t, Options{}, func(c *Cache, e *executor.Executor) {
 			owner := &counter{}
 			owner.refs.Store(1)

@@ -11,8 +11,9 @@ type Stats struct {
 func (c *Cache) Stats() Stats {
 	n := &c.counts
 	return Stats{
-		Bytes: c.Bytes(), MaxBytes: max(0, c.Options.Bytes), Entries: c.Entries(), Inserted: n.inserted.Load(), Evicted: n.evicted.Load(),
-		Hits: n.hits.Load(), HitBytes: n.hitBytes.Load(), Misses: n.misses.Load(), MissBytes: n.missBytes.Load(),
+		Bytes: c.Bytes(), MaxBytes: max(0, c.Options.Bytes), Entries: c.Entries(), Inserted: n.inserted.Load(),
+		Evicted: n.evicted.Load(),
+		Hits:    n.hits.Load(), HitBytes: n.hitBytes.Load(), Misses: n.misses.Load(), MissBytes: n.missBytes.Load(),
 	}
 }
 

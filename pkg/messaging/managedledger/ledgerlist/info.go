@@ -47,7 +47,8 @@ type Info struct {
 	Offsets Offsets `json:"offsets,omitzero"`
 	// Transactions is nil unless a transaction has used the log. Format is then formatTransactions or a later one.
 	Transactions *Transactions `json:"transactions,omitempty"`
-	// Replication is what Keeper.Replication gave. Builds that do not know it drop it, and may then store an entry of another cluster twice.
+	// Replication is what Keeper.Replication gave. Builds that do not know it drop it, and may then store an entry of another
+	// cluster twice.
 	Replication json.RawMessage `json:"replication,omitempty"`
 	// Format is empty for a list that every build may use. Builds without this field match its name to Epoch, as JSON names are
 	// compared without case, and so refuse the list: a text is no number.

@@ -65,7 +65,11 @@ func DecodeMarks(b []byte) (ms Marks) {
 		return v
 	}
 	for last := (Mark{}); len(b) > 0; {
-		m := Mark{ledger.Position{Ledger: last.At.Ledger + ledger.ID(number()), Entry: last.At.Entry + ledger.EntryID(number())}, last.Value + number()}
+		m := Mark{
+			ledger.Position{
+				Ledger: last.At.Ledger + ledger.ID(number()), Entry: last.At.Entry + ledger.EntryID(number()),
+			}, last.Value + number(),
+		}
 		if bad || !last.At.Less(m.At) || m.At.Entry < 0 || m.Value < 0 {
 			return nil
 		}

@@ -31,8 +31,8 @@ type Offsets struct {
 	Earlier   []byte `json:"earlier,omitempty"`
 }
 
-// Checkpoint is what the log's user has derived from the entries up to At. Every put of the list has the newest one. So it is fenced
-// and deleted with the list, and no entry after it is ever trimmed.
+// Checkpoint is what the log's user has derived from the entries up to At. Every put of the list has the newest one. So it is
+// fenced and deleted with the list, and no entry after it is ever trimmed.
 type Checkpoint struct {
 	At         ledger.Position `json:"at"`
 	LatestTime int64           `json:"latestTime,omitempty"`

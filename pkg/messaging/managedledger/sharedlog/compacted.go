@@ -41,7 +41,8 @@ func decodeCompactedEntry(e ledger.Entry) (k CompactedEntry, _ error) {
 	return k, nil
 }
 
-// ReadCompacted reads at least one entry of a compacted ledger, from an index on. done runs on another goroutine, and releases the payloads.
+// ReadCompacted reads at least one entry of a compacted ledger, from an index on. done runs on another goroutine, and releases
+// the payloads.
 func (l *Log) ReadCompacted(c *ledgerlist.Compacted, index int64, max ledger.Limits, done func([]CompactedEntry, error)) {
 	want := entrycache.Span{Ledger: c.ID, First: ledger.EntryID(index), Max: max}
 	l.Bookies.Read(c.Ref(), want.First, ledger.EntryID(c.Entries-1), max, func(entries []ledger.Entry, err error) {

@@ -90,8 +90,9 @@ func ReadCluster(fs vfs.FS, dir string) (*Cluster, error) {
 	c := &Cluster{}
 	err := readJSON(fs, dir, ClusterFile, c)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s has no %s; run \"bookied init\" once. If a bookie lost that file, it comes back under a new id, "+
-			"with an empty directory", fault.ErrNotInitialized, dir, ClusterFile)
+		return nil,
+			fmt.Errorf("%w: %s has no %s; run \"bookied init\" once. If a bookie lost that file, it comes back under a new id, "+
+				"with an empty directory", fault.ErrNotInitialized, dir, ClusterFile)
 	}
 	if err != nil {
 		return nil, err
@@ -109,7 +110,8 @@ func (id Identity) Outgoing(ctx context.Context) context.Context {
 
 // Pairs returns the identity as gRPC headers.
 func (id Identity) Pairs() grpcmeta.MD {
-	return grpcmeta.Pairs(bookiepb.ClusterHeader, id.ClusterID, bookiepb.UUIDHeader, id.UUID.Get(), fromKey, id.BookieID, instanceKey, id.Instance)
+	return grpcmeta.Pairs(bookiepb.ClusterHeader, id.ClusterID, bookiepb.UUIDHeader, id.UUID.Get(), fromKey, id.BookieID,
+		instanceKey, id.Instance)
 }
 
 // Hello returns the identity as the greeting of a lane.
@@ -119,7 +121,9 @@ func (id Identity) Hello() *bookiepb.RaftHello {
 
 // IdentityOf returns the identity in the greeting of a lane.
 func IdentityOf(h *bookiepb.RaftHello) Identity {
-	return Identity{ClusterID: h.GetClusterId(), BookieID: h.GetBookieId(), Instance: h.GetInstance(), UUID: clusteruuid.PinOf(h.GetClusterUuid())}
+	return Identity{
+		ClusterID: h.GetClusterId(), BookieID: h.GetBookieId(), Instance: h.GetInstance(), UUID: clusteruuid.PinOf(h.GetClusterUuid()),
+	}
 }
 
 // IdentityIn returns the identity in gRPC headers.
@@ -131,7 +135,8 @@ func IdentityIn(md grpcmeta.MD) Identity {
 		return ""
 	}
 	return Identity{
-		ClusterID: get(bookiepb.ClusterHeader), BookieID: get(fromKey), Instance: get(instanceKey), UUID: clusteruuid.PinOf(get(bookiepb.UUIDHeader)),
+		ClusterID: get(bookiepb.ClusterHeader), BookieID: get(fromKey), Instance: get(instanceKey),
+		UUID: clusteruuid.PinOf(get(bookiepb.UUIDHeader)),
 	}
 }
 

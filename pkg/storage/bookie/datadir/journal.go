@@ -38,7 +38,8 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 			"A bookie that lost its journal comes back under a new id", fault.ErrDamaged)
 	}
 	j, err := journal.Open(journal.Options{
-		ID: uint64(want), Dir: o.Journal.Dir, FS: o.FS, SegmentSize: o.Journal.SegmentSize, SyncData: !o.Journal.NoSync, Buffered: o.Journal.Buffered,
+		ID: uint64(want), Dir: o.Journal.Dir, FS: o.FS, SegmentSize: o.Journal.SegmentSize, SyncData: !o.Journal.NoSync,
+		Buffered:      o.Journal.Buffered,
 		WriteDeadline: o.Journal.WriteTimeout, MaxGroupWait: o.Journal.MaxGroupWait, LoseEnd: o.Journal.LoseEnd,
 		KeepWaiting:   o.KeepWaiting,
 		ReadRetryTime: o.Journal.WriteTimeout, // a slow disk is slow for reads too
@@ -89,5 +90,6 @@ func (m journalID) Find(fs vfs.FS, dir string) (bool, error) {
 	if err != nil || m == 0 || id == 0 || m == journalID(id) {
 		return there, err
 	}
-	return there, fmt.Errorf("%w: it is that of another data directory; mount or name the one that belongs to this", fault.ErrDamaged)
+	return there, fmt.Errorf("%w: it is that of another data directory; mount or name the one that belongs to this",
+		fault.ErrDamaged)
 }

@@ -19,7 +19,9 @@ func TestMain(m *testing.M) { storagetest.Main(m) }
 // emptyData returns the options of a bookie whose data directory is empty.
 func emptyData(t *testing.T, fs vfs.FS) settings.Options {
 	t.Helper()
-	o := settings.Options{DataDir: "/data", FS: fs, Journal: settings.JournalOptions{SegmentSize: 64 << 10, TailSize: storagetest.TailSize}}
+	o := settings.Options{
+		DataDir: "/data", FS: fs, Journal: settings.JournalOptions{SegmentSize: 64 << 10, TailSize: storagetest.TailSize},
+	}
 	o.EnsureDefaults()
 	if err := fs.MkdirAll(o.DataDir); err != nil {
 		t.Fatal(err)
@@ -60,7 +62,11 @@ func TestJournalOfAnotherIsRefused(t *testing.T) {
 		return openAndClose(o)
 	}
 	for i := range o {
-		o[i] = settings.Options{DataDir: fmt.Sprintf("/%d", i), FS: fs, Journal: settings.JournalOptions{SegmentSize: 64 << 10, TailSize: storagetest.TailSize}}
+		o[i] = settings.Options{
+			DataDir: fmt.Sprintf("/%d", i), FS: fs, Journal: settings.JournalOptions{
+				SegmentSize: 64 << 10, TailSize: storagetest.TailSize,
+			},
+		}
 		o[i].EnsureDefaults()
 		if err := errors.Join(fs.MkdirAll(o[i].DataDir), begin(i, i)); err != nil {
 			t.Fatal(err)
@@ -117,8 +123,8 @@ func TestUnreadableMark(t *testing.T) {
 	}
 }
 
-// Nobody can read the id of a journal, for a moment or for good. It keeps the one that is in the mark: with another one it could not be
-// opened any more once its old segments can be read again.
+// Nobody can read the id of a journal, for a moment or for good. It keeps the one that is in the mark: with another one it could
+// not be opened any more once its old segments can be read again.
 func TestJournalWhoseIDIsNotRead(t *testing.T) {
 	t.Parallel() // it waits for the disk to read again
 	fs := simdisk.NewInject(simdisk.NewMem())
@@ -127,8 +133,11 @@ func TestJournalWhoseIDIsNotRead(t *testing.T) {
 		if err := openAndClose(o); err != nil {
 			t.Fatal(err)
 		}
-		if o.Journal.LoseEnd = !o.Journal.LoseEnd; o.Journal.LoseEnd {
-			fs.FailIf(func(op simdisk.Op) bool { return op.Kind == simdisk.OpOpen && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrUnreadable)
+		o.Journal.LoseEnd = !o.Journal.LoseEnd
+		if o.Journal.LoseEnd {
+			fs.FailIf(func(op simdisk.Op) bool {
+				return op.Kind == simdisk.OpOpen && strings.HasSuffix(op.Name, ".seg")
+			}, vfs.ErrUnreadable)
 		} else {
 			fs.Heal()
 		}

@@ -42,7 +42,8 @@ var ErrConfigNotStored = errors.New("a change of the group's replicas could not 
 var ErrStateDiffers = fmt.Errorf("%w: its state is not that of the majority", ErrDamaged)
 
 // ErrNoOtherReplica means that a damaged replica has no peer to rebuild from.
-var ErrNoOtherReplica = errors.New("there is no other replica (\"bookied salvage\" says what can be saved when the bookie is stopped)")
+var ErrNoOtherReplica = errors.New(
+	"there is no other replica (\"bookied salvage\" says what can be saved when the bookie is stopped)")
 
 // ErrClosed ends the calls that are waiting when the bookie closes.
 var ErrClosed = errors.New("bookie is closed")

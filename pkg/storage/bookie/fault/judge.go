@@ -81,5 +81,6 @@ func BoltBusy(err error) bool {
 // hold for a failed sync.
 func BoltNoSpace(err error) bool {
 	var path *fs.PathError
-	return errors.As(err, &path) && path.Op == "write" && (errors.Is(path.Err, syscall.ENOSPC) || errors.Is(path.Err, syscall.EDQUOT))
+	return errors.As(err, &path) && path.Op == "write" &&
+		(errors.Is(path.Err, syscall.ENOSPC) || errors.Is(path.Err, syscall.EDQUOT))
 }

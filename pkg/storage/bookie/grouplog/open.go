@@ -42,7 +42,9 @@ func Bootstrap(s Store, founders []string) error {
 		return fmt.Errorf("%w: it has entries or a snapshot, but it was never bootstrapped", fault.ErrDamaged)
 	}
 	if last == 0 {
-		entry := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raftnode.ConfigurationOf(founders))}
+		entry := &raft.Log{
+			Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raftnode.ConfigurationOf(founders)),
+		}
 		if err := s.StoreLog(entry); err != nil {
 			return err
 		}
@@ -67,8 +69,8 @@ func markJoined(s Store, last uint64) error {
 	return fitToSnapshots(s, s.snapshots)
 }
 
-// CompactHoles compacts damaged records out of the log as far as the newest snapshot covers them; backfill replaces their entries.
-// It returns the damage that remains.
+// CompactHoles compacts damaged records out of the log as far as the newest snapshot covers them; backfill replaces their
+// entries. It returns the damage that remains.
 func CompactHoles(jg *journal.Group, snaps *groupstate.SnapshotStore) error {
 	damage := jg.Damaged()
 	newest, _ := snaps.Newest()

@@ -30,7 +30,10 @@ type Store struct {
 
 // NewStore returns the log of a group, with up to recentBytes of its end cached.
 func NewStore(g *journal.Group, recentBytes int, snaps *groupstate.SnapshotStore, committed func() uint64) Store {
-	return Store{Group: g, recent: &tailCache{limit: recentBytes}, snapshots: snaps, committed: committed, Clearing: groupstate.IgnoreReplacing, Lagging: &raftnode.Lagging{}}
+	return Store{
+		Group: g, recent: &tailCache{limit: recentBytes}, snapshots: snaps, committed: committed, Clearing: groupstate.IgnoreReplacing,
+		Lagging: &raftnode.Lagging{},
+	}
 }
 
 var _ raftnode.Store = Store{}
@@ -150,7 +153,8 @@ func (s Store) Trailing(limit int64) uint64 {
 	n := uint64(0)
 	for i := last; i >= first && i > 0; i-- {
 		p, err := s.Group.Place(i)
-		if limit -= int64(p.Length); err != nil || limit < 0 {
+		limit -= int64(p.Length)
+		if err != nil || limit < 0 {
 			break
 		}
 		n++

@@ -21,8 +21,8 @@ import (
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
 
-// The log of a replica disagrees with a snapshot that it is sent. Until it has ended, to start again, some still read from it: they do
-// not get what the log has where the snapshot has something else.
+// The log of a replica disagrees with a snapshot that it is sent. Until it has ended, to start again, some still read from it:
+// they do not get what the log has where the snapshot has something else.
 func TestDivergedReplicaIsReadAsItWas(t *testing.T) {
 	create := (&ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}).AppendTo(nil)
 	logOf := func(term uint64, payload string) []*raft.Log {
@@ -31,7 +31,8 @@ func TestDivergedReplicaIsReadAsItWas(t *testing.T) {
 			{Index: 2, Term: term, Type: raft.LogCommand, Data: storagetest.Append(7, 1, 0, payload)},
 		}
 	}
-	s, f, leader := testStore(t, storagetest.OpenJournal(t, simdisk.NewMem()).Group(3), 1), groupstate.NewFSM(fault.NewHealth(nil)), groupstate.NewFSM(fault.NewHealth(nil))
+	s, f, leader := testStore(t, storagetest.OpenJournal(t, simdisk.NewMem()).Group(3), 1), groupstate.NewFSM(fault.NewHealth(nil)),
+		groupstate.NewFSM(fault.NewHealth(nil))
 	own := logOf(1, "never committed")
 	if err := s.StoreLogs(own); err != nil {
 		t.Fatal(err)
@@ -108,8 +109,8 @@ func takeSnapshot(t *testing.T, s Store, index, term uint64) {
 	}
 }
 
-// A replica takes a snapshot while it is sent a newer one. Its log is compacted behind the former when raft has emptied it for the
-// latter already, and has gone on: what was acknowledged since is not lost.
+// A replica takes a snapshot while it is sent a newer one. Its log is compacted behind the former when raft has emptied it for
+// the latter already, and has gone on: what was acknowledged since is not lost.
 func TestLateCompactionKeepsNewEntries(t *testing.T) {
 	s := testStore(t, storagetest.OpenJournal(t, simdisk.NewMem()).Group(3), 1)
 	if err := s.StoreLogs(storagetest.Logs(1, 10, 1)); err != nil {
@@ -135,8 +136,8 @@ func TestLateCompactionKeepsNewEntries(t *testing.T) {
 	}
 }
 
-// A process that cannot read for the moment does not know which part of its log is committed, nor whether it is that of a snapshot. It was
-// taken for another one, and all of it was gone, or for the same.
+// A process that cannot read for the moment does not know which part of its log is committed, nor whether it is that of a
+// snapshot. It was taken for another one, and all of it was gone, or for the same.
 func TestLogThatCannotBeReadStays(t *testing.T) {
 	for _, injected := range []error{vfs.ErrTooManyOpen, simdisk.ErrInjected} {
 		mem := simdisk.NewMem()
@@ -153,7 +154,8 @@ func TestLogThatCannotBeReadStays(t *testing.T) {
 			t.Helper()
 			fs.FailIf(simdisk.Kinds(simdisk.OpRead), injected)
 			defer fs.Heal()
-			if err := try(); !fault.Judge(err).Transient() || !errors.Is(err, injected) || s.Group.FirstIndex() != 1 || s.Group.LastIndex() != 10 {
+			if err := try(); !fault.Judge(err).Transient() || !errors.Is(err, injected) || s.Group.FirstIndex() != 1 ||
+				s.Group.LastIndex() != 10 {
 				t.Errorf("%s: %v, the log is [%d, %d]", what, err, s.Group.FirstIndex(), s.Group.LastIndex())
 			}
 		}
@@ -188,7 +190,8 @@ func TestDamageDoesNotGiveTheLogUp(t *testing.T) {
 			f.Files = before.snapshots
 		}
 		f.ApplyBatch(logs[:5])
-		if err := errors.Join(before.StoreLogs(logs), storagetest.WriteSnapshot(before.snapshots, f.View(), 5, 1), j.Close()); err != nil {
+		if err := errors.Join(before.StoreLogs(logs), storagetest.WriteSnapshot(before.snapshots, f.View(), 5, 1),
+			j.Close()); err != nil {
 			t.Fatal(err)
 		}
 		fs := simdisk.NewInject(mem)
@@ -208,8 +211,9 @@ func TestDamageDoesNotGiveTheLogUp(t *testing.T) {
 	}
 }
 
-// Between the installation of a snapshot and the end of the log before it, the log may have entries that were never committed under the
-// indexes of others that the snapshot names. They are not handed out in their place, though their own checksums are right.
+// Between the installation of a snapshot and the end of the log before it, the log may have entries that were never committed
+// under the indexes of others that the snapshot names. They are not handed out in their place, though their own checksums are
+// right.
 func TestLogBeforeAnInstalledSnapshotIsNotRead(t *testing.T) {
 	for _, recentBytes := range []int{1, 1 << 20} {
 		s := testStore(t, storagetest.OpenJournal(t, simdisk.NewMem()).Group(3), recentBytes)
@@ -373,7 +377,9 @@ func TestRecentAgainstJournal(t *testing.T) {
 func TestBootstrapOnce(t *testing.T) {
 	for n := int64(1); ; n++ {
 		mem := simdisk.NewMem()
-		j, err := journal.Open(journal.Options{Dir: "/j", FS: mem, SegmentSize: 64 << 10, SyncData: true, TailSize: storagetest.TailSize})
+		j, err := journal.Open(journal.Options{
+			Dir: "/j", FS: mem, SegmentSize: 64 << 10, SyncData: true, TailSize: storagetest.TailSize,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -406,7 +412,8 @@ func TestBootstrapOnce(t *testing.T) {
 	}
 }
 
-// Somebody removes a segment while the bookie runs. What was in it does not come back: the log can be emptied, and the replica repaired.
+// Somebody removes a segment while the bookie runs. What was in it does not come back: the log can be emptied, and the replica
+// repaired.
 func TestSegmentIsRemoved(t *testing.T) {
 	mem := simdisk.NewMem()
 	j := storagetest.OpenSmallJournal(t, mem)
@@ -438,11 +445,13 @@ func TestClearingTheLogIsReported(t *testing.T) {
 	began, told := 0, 0
 	s := testStore(t, j.Group(1), 1)
 	s.Clearing = func() func(bool) {
-		if began++; j.Group(1).LastIndex() != 2 {
+		began++
+		if j.Group(1).LastIndex() != 2 {
 			t.Errorf("told when the log ended at %d", j.Group(1).LastIndex())
 		}
 		return func(bool) {
-			if told++; j.Group(1).LastIndex() != 0 {
+			told++
+			if j.Group(1).LastIndex() != 0 {
 				t.Errorf("told while the log still ends at %d", j.Group(1).LastIndex())
 			}
 		}

@@ -19,10 +19,12 @@ import (
 // FSM applies a ledger group's log to the ledger.Machine and the index, deterministically. A slow Apply would block raft's
 // main loop, so it does no I/O, and neither do readers while they hold the lock.
 type FSM struct {
-	Health                          *fault.Health
-	Replacing                       func() (done func(trusted bool)) // called before a snapshot replaces the state, and done after it; must not block
-	Complete                        func() bool                      // reports whether all indexed entries are stored locally; may be nil
-	Files                           *SnapshotStore                   // stores the layers; nil: snapshots hold them inline
+	Health *fault.Health
+	// called before a snapshot replaces the state, and done after it; must not block
+	Replacing func() (done func(trusted bool))
+	// reports whether all indexed entries are stored locally; may be nil
+	Complete                        func() bool
+	Files                           *SnapshotStore // stores the layers; nil: snapshots hold them inline
 	applied, logged, applies, drops atomic.Uint64
 	bytes                           atomic.Int64
 	size                            atomic.Pointer[sizeSample]
@@ -191,7 +193,8 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 
 func (f *FSM) stateLocked() *State {
 	s := &State{
-		Applied: f.applied.Load(), Machine: f.machine.Clone(), Index: f.index.Clone(), Generation: f.generation, files: f.Files, persisted: f.persisted,
+		Applied: f.applied.Load(), Machine: f.machine.Clone(), Index: f.index.Clone(), Generation: f.generation, files: f.Files,
+		persisted: f.persisted,
 	}
 	s.Complete = f.Complete != nil && f.Complete()
 	return s
@@ -262,8 +265,8 @@ func (f *FSM) Recreate(id ledger.ID, epoch ledger.Epoch) {
 	f.machine.Apply(&ledger.Command{Op: ledger.OpCreate, Ledger: id, Epoch: epoch})
 }
 
-// ReplaceLayers swaps in rebuilt layers, which differ from old at position from and after. It fails if the state or that layer has
-// changed since. Layers added meanwhile stay on top.
+// ReplaceLayers swaps in rebuilt layers, which differ from old at position from and after. It fails if the state or that layer
+// has changed since. Layers added meanwhile stay on top.
 func (f *FSM) ReplaceLayers(generation int, old, layers []*runindex.Layer, from int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -44,7 +44,9 @@ type indexRig struct {
 }
 
 func newIndexRig(t *testing.T, seed uint64) *indexRig {
-	r := &indexRig{t: t, rng: rand.New(rand.NewPCG(seed, 3)), mem: simdisk.NewMem(), model: map[ledger.ID][]where{}, ended: map[ledger.ID]bool{}}
+	r := &indexRig{
+		t: t, rng: rand.New(rand.NewPCG(seed, 3)), mem: simdisk.NewMem(), model: map[ledger.ID][]where{}, ended: map[ledger.ID]bool{},
+	}
 	r.open()
 	return r
 }
@@ -354,8 +356,8 @@ func TestSnapshotSaysWhetherItsReplicaWasWhole(t *testing.T) {
 	}
 }
 
-// An index is made anew while its group is busy. Snapshots that come meanwhile do not keep it from being used, for that would go on for
-// ever, nor does one that is still being written bring the damaged layers back.
+// An index is made anew while its group is busy. Snapshots that come meanwhile do not keep it from being used, for that would go
+// on for ever, nor does one that is still being written bring the damaged layers back.
 func TestIndexIsRebuiltUnderLoad(t *testing.T) {
 	for _, ends := range []bool{true, false} {
 		r := newIndexRig(t, 3)

@@ -208,7 +208,9 @@ func (s *SnapshotStore) reader(f vfs.File, h *stateHead) (io.ReadCloser, error) 
 	}
 	sum := crc32.New(castagnoli)
 	trailer := &peers.ChunkReader{Next: func() ([]byte, error) { return sum.Sum(nil), nil }} // asked when all parts are read
-	return &localSnapshot{io.MultiReader(io.TeeReader(io.MultiReader(parts...), sum), io.LimitReader(trailer, stateTrailer)), f, h, layers}, nil
+	return &localSnapshot{
+		io.MultiReader(io.TeeReader(io.MultiReader(parts...), sum), io.LimitReader(trailer, stateTrailer)), f, h, layers,
+	}, nil
 }
 
 // Salvage reads a snapshot with what is left of its damaged layers. from is the position of the first damaged one.
@@ -239,7 +241,8 @@ func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err e
 		if err != nil {
 			return nil, 0, err
 		}
-		if state.Index.Layers = append(state.Index.Layers, l); !intact {
+		state.Index.Layers = append(state.Index.Layers, l)
+		if !intact {
 			from = min(from, i)
 		}
 	}

@@ -93,7 +93,8 @@ func (r *Reindexer) Run(ctx context.Context) (lost int64, err error) {
 	}
 	layers := r.State.Index.Layers
 	for {
-		if r.State.Index.Layers, err = r.mergeFound(layers, found); err != nil {
+		r.State.Index.Layers, err = r.mergeFound(layers, found)
+		if err != nil {
 			return 0, err
 		}
 		if c, err = r.State.coverage(); err != nil {

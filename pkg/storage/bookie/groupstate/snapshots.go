@@ -116,7 +116,8 @@ func (s *SnapshotStore) load(clean bool) error {
 		if err == nil {
 			err = errors.Join(s.checkFile(f, &meta), f.Close())
 		}
-		if errors.Is(err, fault.ErrDamaged) || errors.Is(err, vfs.ErrUnreadable) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		if errors.Is(err, fault.ErrDamaged) || errors.Is(err, vfs.ErrUnreadable) || errors.Is(err, io.EOF) ||
+			errors.Is(err, io.ErrUnexpectedEOF) {
 			s.log.Error("snapshot is damaged", "file", filepath.Join(s.dir, name), "error", err)
 			meta.err = err
 			s.damaged = append(s.damaged, meta)
@@ -157,7 +158,8 @@ func parseSnapshotName(name string) (m SnapshotFile, number uint64, ok bool) {
 	return m, number, err == nil && name == snapshotName(m.Index, m.Term, number)
 }
 
-// checkFile verifies a snapshot and completes m; m.Size is the size with inline layers. Of a layer in a file it reads only the directory.
+// checkFile verifies a snapshot and completes m; m.Size is the size with inline layers. Of a layer in a file it reads only the
+// directory.
 func (s *SnapshotStore) checkFile(f vfs.File, m *SnapshotFile) error {
 	h, err := readFile(f, &m.SnapshotMeta, verifyState)
 	if err != nil {
@@ -316,7 +318,9 @@ func (s *SnapshotStore) MatchedIndex(log raft.LogStore) (uint64, error) {
 // Create implements raft.SnapshotStore.
 //
 //nolint:revive // the library's signature
-func (s *SnapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+func (s *SnapshotStore) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, _ raft.Transport,
+) (raft.SnapshotSink, error) {
 	meta, err := json.Marshal(fileMeta{
 		Version: int(v), Index: index, Term: term, Configuration: raft.EncodeConfiguration(c), ConfigurationIndex: ci,
 	})
@@ -331,7 +335,11 @@ func (s *SnapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raf
 	if err != nil {
 		return nil, err
 	}
-	k := &snapshotSink{Writer: io.NewOffsetWriter(f, 0), store: s, file: f, meta: SnapshotFile{SnapshotMeta: raft.SnapshotMeta{ID: name, Index: index, Term: term}}}
+	k := &snapshotSink{
+		Writer: io.NewOffsetWriter(f, 0), store: s, file: f, meta: SnapshotFile{
+			SnapshotMeta: raft.SnapshotMeta{ID: name, Index: index, Term: term},
+		},
+	}
 	head := append([]byte(fileMagic), fileVersion)
 	head = binary.BigEndian.AppendUint32(head, uint32(len(meta)))
 	head = append(head, meta...)

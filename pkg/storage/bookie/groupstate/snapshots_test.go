@@ -174,15 +174,16 @@ func restoreNewest(t *testing.T, s *SnapshotStore) (*FSM, raft.SnapshotMeta) {
 	return f, *meta
 }
 
-// A snapshot from another replica has the whole index in it. The next one is due as soon as after one that was taken here: the log grew
-// to 8 times that index first, and the index stayed in memory.
+// A snapshot from another replica has the whole index in it. The next one is due as soon as after one that was taken here: the
+// log grew to 8 times that index first, and the index stayed in memory.
 func TestSnapshotIsDueAfterAnInstalledOne(t *testing.T) {
 	f := NewFSM(fault.NewHealth(nil))
 	f.ApplyBatch(storagetest.Interleaved(2, 4, 1000, 10))
 	cost := map[bool]int64{}
 	for _, own := range []bool{true, false} {
 		s := openSnapshots(t, simdisk.NewMem())
-		if f.Files = nil; own {
+		f.Files = nil
+		if own {
 			f.Files = s
 		}
 		if err := storagetest.WriteSnapshot(s, f.View(), f.applied.Load(), 1); err != nil {
@@ -292,7 +293,8 @@ func TestSnapshotOfAnotherVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	ops := mem.Ops()
-	if _, err := OpenSnapshotStore(mem, "/s", slog.New(slog.DiscardHandler)); !errors.Is(err, errStateVersion) || fault.JudgeFinal(err) == fault.Rebuild {
+	if _, err := OpenSnapshotStore(mem, "/s", slog.New(slog.DiscardHandler)); !errors.Is(err, errStateVersion) ||
+		fault.JudgeFinal(err) == fault.Rebuild {
 		t.Fatalf("opened: %v", err)
 	}
 	if _, err := decodeState(b); !errors.Is(err, errStateVersion) {

@@ -113,7 +113,10 @@ func readStateHead(src *io.SectionReader) (*stateHead, error) {
 		return nil, fmt.Errorf("%w: version %d, this build reads %d", errStateVersion, v, stateVersion)
 	}
 	b = b[len(stateMagic)+1:]
-	h := &stateHead{src: src, length: int64(stateHeader), applied: binary.BigEndian.Uint64(b), flags: b[8], machine: int64(binary.BigEndian.Uint64(b[13:]))}
+	h := &stateHead{
+		src: src, length: int64(stateHeader), applied: binary.BigEndian.Uint64(b), flags: b[8],
+		machine: int64(binary.BigEndian.Uint64(b[13:])),
+	}
 	n := binary.BigEndian.Uint32(b[9:])
 	if n > maxLayers || h.machine < 0 || h.machine > size {
 		return nil, badState("head")

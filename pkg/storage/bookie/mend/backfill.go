@@ -43,7 +43,9 @@ func NewBackfiller(d Deps) *Backfiller {
 	d.trusted.Store(true) // entries applied from the local log are present
 	d.Signal()
 	index := &IndexRepairer{Deps: d}
-	verifier := &Verifier{Deps: d, index: index, unverified: map[ledger.ID]struct{}{}, Quarantine: quarantine{ledgers: map[ledger.ID]int{}}}
+	verifier := &Verifier{
+		Deps: d, index: index, unverified: map[ledger.ID]struct{}{}, Quarantine: quarantine{ledgers: map[ledger.ID]int{}},
+	}
 	return &Backfiller{Deps: d, Index: index, Verifier: verifier, fetcher: fetcher{Deps: d}}
 }
 
@@ -149,8 +151,8 @@ func (f *Backfiller) RunOnce(ctx context.Context) (int, error) {
 	return len(missing), err
 }
 
-// fetchFromPeers fetches from each peer in turn and returns the records that none had. The error names unreachable peers; asked is true
-// if all of those are leaving the group.
+// fetchFromPeers fetches from each peer in turn and returns the records that none had. The error names unreachable peers; asked
+// is true if all of those are leaving the group.
 func (f *Backfiller) fetchFromPeers(ctx context.Context, missing []runindex.Record) (_ []runindex.Record, asked bool, _ error) {
 	var errs []error
 	asked = true
@@ -163,7 +165,8 @@ func (f *Backfiller) fetchFromPeers(ctx context.Context, missing []runindex.Reco
 			break
 		}
 		left, err := f.fetcher.fetchAll(ctx, peer, missing)
-		if missing = left; err != nil {
+		missing = left
+		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", peer, err))
 			asked = asked && !slices.Contains(f.Replica.Info().Replicas, peer)
 		}

@@ -24,13 +24,15 @@ func TestMissingRunsAreBounded(t *testing.T) {
 		for range rng.IntN(300) {
 			n := runindex.LedgerRun{Ledger: ledger.ID(rng.IntN(5)), Run: runindex.Run{Index: 1 + rng.Uint64N(100), Offset: rng.Uint32()}}
 			all = append(all, n)
-			if l.add(n); len(l.runs) > 2*l.most+10 {
+			l.add(n)
+			if len(l.runs) > 2*l.most+10 {
 				t.Fatalf("%d runs, most is %d", len(l.runs), l.most)
 			}
 		}
 		slices.SortFunc(all, runindex.CompareByRecord)
 		slices.SortFunc(l.runs, runindex.CompareByRecord)
-		if n := len(l.runs); !slices.Equal(l.runs, all[:n]) || l.below == 0 && n < len(all) || l.below != 0 && (n < l.most || all[n].Run.Index != l.below) {
+		if n := len(l.runs); !slices.Equal(l.runs, all[:n]) || l.below == 0 && n < len(all) ||
+			l.below != 0 && (n < l.most || all[n].Run.Index != l.below) {
 			t.Fatalf("%d runs of %d, below %d", n, len(all), l.below)
 		}
 	}
@@ -43,17 +45,20 @@ func TestNotCompleteWhileTheStateIsReplaced(t *testing.T) {
 	done := f.Replacing()
 	during := f.Generation()
 	for _, generation := range []int{before, during} {
-		if f.conclude(generation, "", true, nil); f.Ready() {
+		f.conclude(generation, "", true, nil)
+		if f.Ready() {
 			t.Fatal("it serves while it is replaced")
 		}
 	}
 	done(false)
 	for _, generation := range []int{before, during} {
-		if f.conclude(generation, "", true, nil); f.Ready() {
+		f.conclude(generation, "", true, nil)
+		if f.Ready() {
 			t.Fatal("it serves by what was found out before")
 		}
 	}
-	if f.conclude(f.Generation(), "", true, nil); !f.Ready() {
+	f.conclude(f.Generation(), "", true, nil)
+	if !f.Ready() {
 		t.Error("it does not serve")
 	}
 }
@@ -63,7 +68,9 @@ func TestDamageOutsideTheRunsIsNotForgotten(t *testing.T) {
 	disk := simdisk.NewMem()
 	g := storagetest.OpenJournal(t, disk).Group(1)
 	entry := ledger.AppendEntry(nil, []byte("entry"))
-	if err := g.Append([]journal.Record{{Index: 1, Data: slices.Concat(entry, make([]byte, storagetest.TailSize+100<<10))}}); err != nil {
+	if err := g.Append([]journal.Record{
+		{Index: 1, Data: slices.Concat(entry, make([]byte, storagetest.TailSize+100<<10))},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	f := NewBackfiller(Deps{Store: grouplog.NewStore(g, 0, nil, func() uint64 { return 1 })})
@@ -78,7 +85,8 @@ func TestDamageOutsideTheRunsIsNotForgotten(t *testing.T) {
 		if _, err := f.Store.Body(run); err != nil || !f.isReadable(record) {
 			t.Fatalf("a whole record counts as damaged: %v", err)
 		}
-		if storagetest.FlipByte(t, file, hit, 1); f.isReadable(record) {
+		storagetest.FlipByte(t, file, hit, 1)
+		if f.isReadable(record) {
 			t.Errorf("damage at byte %d is not repaired", hit-at.Offset)
 		}
 		storagetest.FlipByte(t, file, hit, 1)

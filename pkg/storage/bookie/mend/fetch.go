@@ -129,7 +129,9 @@ func (f *fetcher) nextRequest(missing []runindex.Record) ([]runindex.Record, int
 }
 
 // fetchAndStore makes one request and stores the answer. It returns the indexes of the records stored, and fetched.applied.
-func (f *fetcher) fetchAndStore(ctx context.Context, peer string, want []runindex.Record) (stored []uint64, applied uint64, _ error) {
+func (f *fetcher) fetchAndStore(
+	ctx context.Context, peer string, want []runindex.Record,
+) (stored []uint64, applied uint64, _ error) {
 	if f.Reserve.Released() {
 		return nil, 0, fmt.Errorf("%w: the remaining space is reserved for the next start", journal.ErrNoSpace)
 	}
@@ -156,7 +158,8 @@ func (f *fetcher) awaitPeerIndex(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, fillRetry)
 	defer cancel()
 	if lifetime.While(ctx, fillPoll, func() bool { return f.FSM.Applied() < f.peerApplied }) != nil {
-		return fmt.Errorf("the ledgers may have been deleted: peers had applied index %d, this replica only %d", f.peerApplied, f.FSM.Applied())
+		return fmt.Errorf("the ledgers may have been deleted: peers had applied index %d, this replica only %d",
+			f.peerApplied, f.FSM.Applied())
 	}
 	return nil
 }

@@ -50,8 +50,8 @@ func (x *IndexRepairer) ReportDamage(err error) {
 	}
 }
 
-// MaxReadFailures is how many rebuilds may fail on a read error before the replica turns to its peers. Without it, a short failure of
-// the whole disk would rebuild every replica of the bookie.
+// MaxReadFailures is how many rebuilds may fail on a read error before the replica turns to its peers. Without it, a short
+// failure of the whole disk would rebuild every replica of the bookie.
 const MaxReadFailures = 6
 
 func (x *IndexRepairer) rebuildIfDamaged(ctx context.Context) error {

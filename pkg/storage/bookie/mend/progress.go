@@ -9,8 +9,8 @@ import (
 	"geminga/pkg/sys/lifetime"
 )
 
-// Progress is what a replica knows about its own completeness: which records are damaged, and what the last round of backfill found.
-// The Backfiller, the Verifier and the IndexRepairer share it. It is safe for concurrent use.
+// Progress is what a replica knows about its own completeness: which records are damaged, and what the last round of backfill
+// found. The Backfiller, the Verifier and the IndexRepairer share it. It is safe for concurrent use.
 type Progress struct {
 	Replayed atomic.Bool // the log found at the start has been applied
 

@@ -201,7 +201,9 @@ func (r *Rebuild) termAbove(ctx context.Context) (uint64, error) {
 }
 
 // FetchSnapshot asks a peer for a snapshot of at least an index, and puts it into a store.
-func (r *Rebuild) FetchSnapshot(ctx context.Context, peer string, least uint64, to *groupstate.SnapshotStore) (raft.SnapshotMeta, error) {
+func (r *Rebuild) FetchSnapshot(
+	ctx context.Context, peer string, least uint64, to *groupstate.SnapshotStore,
+) (raft.SnapshotMeta, error) {
 	var none raft.SnapshotMeta
 	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
 	defer cancel()

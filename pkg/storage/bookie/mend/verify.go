@@ -60,7 +60,8 @@ func (v *Verifier) batches(state *groupstate.State, all []ledger.ID) (parts [][]
 	most, entries := ledger.EntryID(v.Opts.SumRuns), ledger.EntryID(0)
 	for _, id := range all {
 		last, _ := state.Last(id)
-		if entries += last + 1; len(parts) == 0 || entries > most {
+		entries += last + 1
+		if len(parts) == 0 || entries > most {
 			parts, entries = append(parts, nil), last+1
 		}
 		parts[len(parts)-1] = append(parts[len(parts)-1], id)
@@ -78,7 +79,10 @@ type Verification struct {
 
 // VerifyLedgers checks the running checksums of some ledgers, and returns how many have to be fetched again.
 func (v *Verifier) VerifyLedgers(ctx context.Context, state *groupstate.State, ids []ledger.ID, how Verification) (wrong int) {
-	sums := checksummer{repair: v.Repair, from: grouplog.RecordReader{Store: v.Store}, rate: how.rate, began: time.Now(), of: map[ledger.ID]*checksumResult{}}
+	sums := checksummer{
+		repair: v.Repair, from: grouplog.RecordReader{Store: v.Store}, rate: how.rate, began: time.Now(),
+		of: map[ledger.ID]*checksumResult{},
+	}
 	for _, id := range ids {
 		st, ok := state.Machine.State(id)
 		switch {
@@ -247,7 +251,8 @@ func (s *checksummer) run(ctx context.Context, state *groupstate.State) {
 			all = append(all, runindex.LedgerRun{Ledger: id, Run: r})
 			return ctx.Err()
 		})
-		if !slices.IsSortedFunc(all[from:], runindex.CompareByRecord) { // a rebuilt index may point to an append that was refused as too early
+		// a rebuilt index may point to an append that was refused as too early
+		if !slices.IsSortedFunc(all[from:], runindex.CompareByRecord) {
 			s.addAll(ctx, all[from:])
 			all = all[:from]
 		}

@@ -66,7 +66,8 @@ func withDeadline(s raftnode.Store, o *settings.Options, log *slog.Logger) raftn
 		if o.KeepWaiting == nil || !o.KeepWaiting() {
 			return false
 		}
-		log.Warn("the disk of the metadata log does not answer; writes wait for it, since no other bookie can take over", "dir", o.MetadataDir)
+		log.Warn("the disk of the metadata log does not answer; writes wait for it, since no other bookie can take over",
+			"dir", o.MetadataDir)
 		return true
 	})
 }
@@ -136,10 +137,13 @@ func Open(d Deps) (_ *Group, err error) {
 	if d.Joining {
 		timeout = raftnode.NeverCampaign
 	}
-	conf.PreferredTimeout = min(conf.PreferredTimeout, conf.MetadataTimeout) // bounds the lease of a joining member: see raftnode.raftConfig
+	// bounds the lease of a joining member: see raftnode.raftConfig
+	conf.PreferredTimeout = min(conf.PreferredTimeout, conf.MetadataTimeout)
 	err = g.Start(links, conf, raftnode.Options{
 		ID: ledger.MetadataGroup, Timeout: timeout, FSM: g.FSM,
-		Store:     &raftnode.GuardedStore{Store: withDeadline(raftnode.WithReserve(bolt, reserve), o, log), Health: g.Health, Stop: g.Stop},
+		Store: &raftnode.GuardedStore{
+			Store: withDeadline(raftnode.WithReserve(bolt, reserve), o, log), Health: g.Health, Stop: g.Stop,
+		},
 		Snapshots: &raftnode.LockedSnapshots{SnapshotStore: snapshots, Log: bolt, Diverged: g.Health.Fail},
 		Every:     o.Raft.SnapshotEvery, Trailing: o.Raft.TrailingLogs,
 		OnReady: func(leading bool) {
@@ -190,8 +194,8 @@ func (g *Group) Record() *metadata.GroupInfo {
 	return &info
 }
 
-// acquireSlot limits the commits that raft holds. When a broker dies thousands come at once, time out and come again; raft cannot cancel
-// any, and would work only for callers that are gone.
+// acquireSlot limits the commits that raft holds. When a broker dies thousands come at once, time out and come again; raft cannot
+// cancel any, and would work only for callers that are gone.
 func (g *Group) acquireSlot(ctx context.Context) error {
 	select {
 	case g.slots <- struct{}{}:

@@ -26,8 +26,8 @@ import (
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
 
-// Who gives a slow disk more time for a write gets it everywhere: for the metadata, and before a leader is taken for one that stands
-// still.
+// Who gives a slow disk more time for a write gets it everywhere: for the metadata, and before a leader is taken for one that
+// stands still.
 func TestSlowDisksHaveTime(t *testing.T) {
 	o := settings.Options{Journal: settings.JournalOptions{WriteTimeout: time.Minute}}
 	o.EnsureDefaults()
@@ -96,7 +96,10 @@ func TestVerifierCoalesces(t *testing.T) {
 }
 
 func TestVerifierRespectsContext(t *testing.T) {
-	v := newVerifier(func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+	v := newVerifier(func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
+	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	if err := v.Verify(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -152,15 +155,21 @@ func TestMetadataOnAFullDiskIsAskedElsewhere(t *testing.T) {
 	log := storagetest.NewFullStore(func() bool { return full }, journal.ErrNoSpace)
 	conf, snapshots := raft.DefaultConfig(), raft.NewInmemSnapshotStore()
 	conf.LocalID, conf.Logger = "a", raftnode.NewRaftLogger(slog.New(slog.DiscardHandler))
-	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 50*time.Millisecond, 50*time.Millisecond, 50*time.Millisecond
+	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 50*time.Millisecond,
+		50*time.Millisecond, 50*time.Millisecond
 	_, transport := raft.NewInmemTransport("a")
 	if err := raft.BootstrapCluster(conf, log, log, snapshots, transport, raftnode.ConfigurationOf([]string{"a"})); err != nil {
 		t.Fatal(err)
 	}
-	g := &Group{opts: &settings.Options{MaxCommandBytes: 1 << 20, QueueTimeout: storagetest.Patience}, reserve: &datadir.Reserve{}, slots: make(chan struct{}, 1)}
+	g := &Group{
+		opts: &settings.Options{
+			MaxCommandBytes: 1 << 20, QueueTimeout: storagetest.Patience,
+		}, reserve: &datadir.Reserve{}, slots: make(chan struct{}, 1),
+	}
 	g.Health, g.Wait, g.Stop = fault.NewHealth(nil), storagetest.Patience, make(chan struct{})
 	var err error
-	if g.Raft, err = raft.NewRaft(conf, newMetaFSM(g.Health, 1), log, log, snapshots, transport); err != nil {
+	g.Raft, err = raft.NewRaft(conf, newMetaFSM(g.Health, 1), log, log, snapshots, transport)
+	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = g.Raft.Shutdown().Error() }() // is never an error

@@ -46,13 +46,19 @@ func (s Log) Close() error {
 
 // FirstIndex implements raft.LogStore.
 func (s Log) FirstIndex() (i uint64, err error) {
-	err = fault.CatchPanic(func() (err error) { i, err = s.bolt.FirstIndex(); return err })
+	err = fault.CatchPanic(func() (err error) {
+		i, err = s.bolt.FirstIndex()
+		return err
+	})
 	return i, err
 }
 
 // LastIndex implements raft.LogStore.
 func (s Log) LastIndex() (i uint64, err error) {
-	err = fault.CatchPanic(func() (err error) { i, err = s.bolt.LastIndex(); return err })
+	err = fault.CatchPanic(func() (err error) {
+		i, err = s.bolt.LastIndex()
+		return err
+	})
 	return i, err
 }
 
@@ -118,7 +124,10 @@ func (s Log) Set(key, val []byte) error {
 
 // Get implements raft.StableStore. It returns "not found" unwrapped, for raft to recognize.
 func (s Log) Get(key []byte) (val []byte, err error) {
-	err = fault.CatchPanic(func() (err error) { val, err = s.bolt.Get(key); return err })
+	err = fault.CatchPanic(func() (err error) {
+		val, err = s.bolt.Get(key)
+		return err
+	})
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return nil, raftboltdb.ErrKeyNotFound
 	}
@@ -187,7 +196,8 @@ func (s metaSnapshots) List() ([]*raft.SnapshotMeta, error) {
 			continue
 		}
 		_, err := os.ReadFile(filepath.Join(s.dir, RaftSnapshots, e.Name(), "meta.json"))
-		return nil, errors.Join(fmt.Errorf("%w: snapshot %s cannot be read, and the log ends at %d", fault.ErrDamaged, e.Name(), last), err)
+		return nil, errors.Join(fmt.Errorf("%w: snapshot %s cannot be read, and the log ends at %d", fault.ErrDamaged, e.Name(), last),
+			err)
 	}
 	return all, nil
 }

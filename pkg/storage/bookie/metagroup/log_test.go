@@ -45,7 +45,8 @@ func look(t *testing.T, dir string) (damaged bool) {
 			damaged = true
 			continue
 		}
-		if got.Index != want.Index || got.Term != want.Term || got.Type != want.Type || !bytes.Equal(got.Data, want.Data) || len(got.Extensions) > 0 {
+		if got.Index != want.Index || got.Term != want.Term || got.Type != want.Type || !bytes.Equal(got.Data, want.Data) ||
+			len(got.Extensions) > 0 {
 			t.Errorf("entry %d reads as %+v", want.Index, got)
 		}
 	}
@@ -67,7 +68,8 @@ func TestMetaLogNoticesFlips(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.StoreLogs(storagetest.GrowingLogs()), s.Set([]byte("candidate"), []byte("a")), s.SetUint64([]byte(raftnode.TermKey), testTerm), s.Close()); err != nil {
+	if err := errors.Join(s.StoreLogs(storagetest.GrowingLogs()), s.Set([]byte("candidate"), []byte("a")),
+		s.SetUint64([]byte(raftnode.TermKey), testTerm), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if look(t, dir) {
@@ -88,7 +90,8 @@ func TestMetaLogNoticesFlips(t *testing.T) {
 		must bool // it says something: it has to be noticed
 	}
 	places := []place{{term, true}, {term + 7, true}, {term + 8, true}, {term + 11, true}}
-	for _, log := range storagetest.GrowingLogs() { // names and values, as the library encodes them, the data before index, term and type
+	// names and values, as the library encodes them, the data before index, term and type
+	for _, log := range storagetest.GrowingLogs() {
 		data := bytes.Index(whole, log.Data)
 		if data < 0 {
 			t.Fatalf("entry %d is not found", log.Index)
@@ -141,8 +144,8 @@ func TestMetaLogStripsItsChecksums(t *testing.T) {
 	}
 }
 
-// A member comes back with a few entries that were never committed, and is sent a snapshot beyond them. Raft goes on behind that. What is
-// before it goes: when the member leads, those who are behind would get it, and apply it.
+// A member comes back with a few entries that were never committed, and is sent a snapshot beyond them. Raft goes on behind that.
+// What is before it goes: when the member leads, those who are behind would get it, and apply it.
 func TestMetadataLogHasNoGaps(t *testing.T) {
 	s, err := OpenBolt(t.TempDir())
 	if err != nil {
@@ -153,7 +156,9 @@ func TestMetadataLogHasNoGaps(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	for _, logs := range [][]*raft.Log{storagetest.Logs(1, 500, 1), storagetest.Logs(501, 503, 2), storagetest.Logs(900, 901, 3), storagetest.Logs(902, 902, 3)} {
+	for _, logs := range [][]*raft.Log{
+		storagetest.Logs(1, 500, 1), storagetest.Logs(501, 503, 2), storagetest.Logs(900, 901, 3), storagetest.Logs(902, 902, 3),
+	} {
 		if err := s.StoreLogs(logs); err != nil {
 			t.Fatal(err)
 		}
@@ -170,7 +175,8 @@ func TestMetadataLogHasNoGaps(t *testing.T) {
 	}
 }
 
-// The newest snapshot of the metadata has a description that cannot be read. It is not passed over unless the log has what it has.
+// The newest snapshot of the metadata has a description that cannot be read. It is not passed over unless the log has what it
+// has.
 func TestMetadataSnapshotThatIsNotRead(t *testing.T) {
 	for last, want := range map[uint64]error{0: fault.ErrDamaged, 7: fault.ErrDamaged, 8: nil} {
 		dir, log := t.TempDir(), raft.NewInmemStore()

@@ -72,7 +72,8 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 	}
 	m.proposals = counter("geminga.bookie.proposals", "", "Raft proposals answered, by outcome")
 	var bytesErr, commandsErr, callsErr error
-	m.RaftCalls, callsErr = series.NewTotal(meter, "geminga.bookie.raft.calls", "", "calls of Raft sent to other bookies, heartbeats included")
+	m.RaftCalls, callsErr = series.NewTotal(meter, "geminga.bookie.raft.calls",
+		"", "calls of Raft sent to other bookies, heartbeats included")
 	m.bytes, bytesErr = series.NewTotal(meter, "geminga.bookie.proposal.bytes", "By", "bytes proposed")
 	m.commands, commandsErr = series.NewTotal(meter, "geminga.bookie.submissions", "", "runs of commands gathered into proposals")
 	latency, err := meter.Float64Histogram("geminga.bookie.apply.duration", metric.WithUnit("s"),
@@ -89,14 +90,18 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 	m.ScrubRounds = counter("geminga.bookie.scrub.rounds", "", "times that scrubbing has read the journal")
 	m.Snapshots = counter("geminga.bookie.snapshots", "", "snapshots of ledger groups taken here")
 	m.SnapshotBytes = counter("geminga.bookie.snapshot.bytes", "By", "size of the snapshots of ledger groups taken here")
-	m.FetchedRecords = counter("geminga.bookie.backfill.records", "", "log records of which entries were fetched from other replicas")
+	m.FetchedRecords = counter("geminga.bookie.backfill.records", "",
+		"log records of which entries were fetched from other replicas")
 	m.FetchedBytes = counter("geminga.bookie.backfill.bytes", "By", "entries fetched from other replicas")
-	m.WrongChecksums = counter("geminga.bookie.diverged", "", "ledgers whose entries here are not those that the group has agreed on")
+	m.WrongChecksums = counter("geminga.bookie.diverged", "",
+		"ledgers whose entries here are not those that the group has agreed on")
 	m.ReclaimedSegments = counter("geminga.bookie.reclaim.segments", "", "segments of the journal given back")
 	m.CopiedBytes = counter("geminga.bookie.reclaim.bytes", "By", "records copied out of sparse segments")
 	m.Repairs = counter("geminga.bookie.repairs", "", "damaged replicas that began again with a snapshot of their leader")
-	m.Comparisons = counter("geminga.bookie.compare.rounds", "", "times that the state of a replica was compared with the group's others")
-	m.Differences = counter("geminga.bookie.compare.differences", "", "ledgers of which two replicas know something else at the same index of the log")
+	m.Comparisons = counter("geminga.bookie.compare.rounds", "",
+		"times that the state of a replica was compared with the group's others")
+	m.Differences = counter("geminga.bookie.compare.differences", "",
+		"ledgers of which two replicas know something else at the same index of the log")
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}

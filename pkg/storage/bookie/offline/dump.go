@@ -84,7 +84,9 @@ func (d *Dir) find(ctx context.Context, id ledger.ID) (*Ledger, error) {
 }
 
 // dumpRun visits the entries of a run that are in the range. record is the last one read, which may hold this run too.
-func (d *Dir) dumpRun(l *Ledger, record *journal.RecordCopy, r runindex.Run, want DumpRange, visit func(*DumpedEntry) error) error {
+func (d *Dir) dumpRun(
+	l *Ledger, record *journal.RecordCopy, r runindex.Run, want DumpRange, visit func(*DumpedEntry) error,
+) error {
 	group := l.Applied.Group
 	var err error
 	if record.Index != r.Index {
@@ -106,7 +108,8 @@ func (d *Dir) dumpRun(l *Ledger, record *journal.RecordCopy, r runindex.Run, wan
 		e := DumpedEntry{Ledger: l.ID, Entry: id, Group: group, Index: r.Index, Segment: place.Segment}
 		var ok bool
 		at := place.DataOffset() + int64(r.Offset+r.Length) - int64(len(body)) + ledger.EntryHeaderLen
-		if e.Payload, e.CRC, body, ok = ledger.CutEntry(body); ok {
+		e.Payload, e.CRC, body, ok = ledger.CutEntry(body)
+		if ok {
 			if whole {
 				e.Offset = at
 			}
@@ -128,7 +131,9 @@ func (d *Dir) dumpRun(l *Ledger, record *journal.RecordCopy, r runindex.Run, wan
 
 func (d *Dir) dumpLost(l *Ledger, r runindex.Run, want DumpRange, visit func(*DumpedEntry) error, why error) error {
 	for id := max(r.First, want.First); id <= min(r.End(), want.Last); id++ {
-		e := DumpedEntry{Ledger: l.ID, Entry: id, Group: l.Applied.Group, Index: r.Index, Err: fmt.Errorf("%w: %w", ledger.ErrUnreadable, why)}
+		e := DumpedEntry{
+			Ledger: l.ID, Entry: id, Group: l.Applied.Group, Index: r.Index, Err: fmt.Errorf("%w: %w", ledger.ErrUnreadable, why),
+		}
 		if err := visit(&e); err != nil {
 			return err
 		}

@@ -97,7 +97,8 @@ func (m *offlineMeta) verify(r *VerifyReport) error {
 		}
 	}
 	_, covered, err := m.newestSnapshot(func(name string, damage error) {
-		if r.Snapshots++; damage != nil {
+		r.Snapshots++
+		if damage != nil {
 			bad(name, 0, "%v", damage)
 		}
 	})
@@ -130,7 +131,8 @@ func (m *offlineMeta) newestSnapshot(visit func(name string, damage error)) (new
 		if err != nil && !errors.Is(err, fault.ErrDamaged) {
 			return nil, 0, err
 		}
-		if visit(name, err); index > covered {
+		visit(name, err)
+		if index > covered {
 			newest, covered = state, index
 		}
 	}

@@ -92,7 +92,8 @@ func (d *Dir) open(ctx context.Context) (err error) {
 		return err
 	}
 	if !o.locked {
-		if d.lock, err = o.FS.Lock(filepath.Join(o.DataDir, datadir.LockFile)); err != nil {
+		d.lock, err = o.FS.Lock(filepath.Join(o.DataDir, datadir.LockFile))
+		if err != nil {
 			return inUse(o.DataDir, err)
 		}
 	}
@@ -159,7 +160,8 @@ func (d *Dir) Groups() []Group {
 			Unreadable: g.Unreadable, Damage: text(g.Damage),
 		}
 		term, err := d.term(g.ID)
-		if info.Term = term; err != nil && info.Damage == "" {
+		info.Term = term
+		if err != nil && info.Damage == "" {
 			info.Damage = fmt.Sprintf("its term: %v", err)
 		}
 		out = append(out, info)

@@ -80,10 +80,12 @@ func (d *Dir) Salvage(ctx context.Context, id ledger.GroupID) (*Salvage, error) 
 		return nil, err
 	}
 	if max(a.Index, g.Last) == 0 || g.First > a.Index+1 && len(snaps.Damaged()) > 0 {
-		return nil, fmt.Errorf("%w: group %d: its snapshots are damaged or gone, and its log does not say what was in them", errNothingLeft, id)
+		return nil, fmt.Errorf("%w: group %d: its snapshots are damaged or gone, and its log does not say what was in them",
+			errNothingLeft, id)
 	}
 	s.fsm, s.end = a.fsm, newest
-	if s.term, err = d.term(g.ID); err != nil {
+	s.term, err = d.term(g.ID)
+	if err != nil {
 		return nil, err
 	}
 	had, err := d.replaySurvivors(ctx, g, s)
@@ -209,7 +211,8 @@ func (d *Dir) checkNoPeers(s *Salvage) error {
 	slices.Sort(others)
 	others = slices.DeleteFunc(slices.Compact(others), func(id string) bool { return id == self })
 	if len(others) > 0 {
-		return fmt.Errorf("%w: start the bookies %s, and this one, and group %d is repaired", ErrHasPeers, strings.Join(others, ", "), s.Group)
+		return fmt.Errorf("%w: start the bookies %s, and this one, and group %d is repaired", ErrHasPeers,
+			strings.Join(others, ", "), s.Group)
 	}
 	s.end.Configuration = raftnode.ConfigurationOf([]string{self}) // the original entry may be lost
 	return nil
@@ -255,7 +258,8 @@ func (s *Salvage) persist(o *Options) error {
 		if err != nil {
 			return err
 		}
-		sink, err := snaps.Create(raft.SnapshotVersionMax, s.end.Index, s.end.Term, s.end.Configuration, max(s.end.ConfigurationIndex, 1), nil)
+		sink, err := snaps.Create(raft.SnapshotVersionMax, s.end.Index, s.end.Term, s.end.Configuration,
+			max(s.end.ConfigurationIndex, 1), nil)
 		if err != nil {
 			return err
 		}
@@ -275,7 +279,8 @@ func (s *Salvage) clearDamage(o *Options, segmentSize int64) error {
 	j, err := journal.Open(journal.Options{
 		Dir: o.JournalDir, FS: o.FS, SegmentSize: segmentSize, SyncData: true, ID: uint64(id), ReadRetryTime: readRetryTime,
 		Accept: &journal.Acceptance{Group: uint32(s.Group), Stable: map[string][]byte{
-			raftnode.TermKey: value(max(s.term, s.end.Term) + 1), grouplog.JoinIndexKey: value(0), grouplog.BootstrapKey: {1}, grouplog.SalvagedKey: {1},
+			raftnode.TermKey: value(max(s.term, s.end.Term) + 1), grouplog.JoinIndexKey: value(0), grouplog.BootstrapKey: {1},
+			grouplog.SalvagedKey: {1},
 		}},
 	})
 	if err != nil {

@@ -32,7 +32,10 @@ type Damage struct {
 
 // DamageOf converts what the journal has found.
 func DamageOf(c *journal.CorruptError) Damage {
-	return Damage{File: SegmentFile(c.Segment), Group: ledger.GroupID(c.Group), Index: c.Index, Segment: c.Segment, Offset: c.Offset, Reason: c.Reason}
+	return Damage{
+		File: SegmentFile(c.Segment), Group: ledger.GroupID(c.Group), Index: c.Index, Segment: c.Segment,
+		Offset: c.Offset, Reason: c.Reason,
+	}
 }
 
 // Torn is a write that a crash interrupted. It was never acknowledged, and the next start discards it.
@@ -81,7 +84,8 @@ func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
 			return nil, err
 		}
 		var err error
-		if all[ledger.GroupID(g.ID)], err = d.verifyIndex(ctx, g, r); err != nil {
+		all[ledger.GroupID(g.ID)], err = d.verifyIndex(ctx, g, r)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -166,7 +170,9 @@ func (d *Dir) verifySnapshots(g journal.GroupInfo, r *VerifyReport) error {
 		return err
 	}
 	bad := func(name string, index uint64, reason string) {
-		r.Damage = append(r.Damage, Damage{File: filepath.Join(groupstate.SnapshotsDir, fmt.Sprint(id), name), Group: id, Index: index, Reason: reason})
+		r.Damage = append(r.Damage, Damage{
+			File: filepath.Join(groupstate.SnapshotsDir, fmt.Sprint(id), name), Group: id, Index: index, Reason: reason,
+		})
 	}
 	newest, _ := snaps.Newest()
 	if gap := d.gap(g, newest.Index); gap != "" && len(snaps.Damaged()) == 0 {
@@ -181,7 +187,8 @@ func (d *Dir) verifySnapshots(g journal.GroupInfo, r *VerifyReport) error {
 func (r *VerifyReport) lostRecords(g *journal.GroupInfo) {
 	var why *journal.CorruptError
 	if !errors.As(g.Damage, &why) || why.Segment != 0 && slices.ContainsFunc(r.Damage, func(d Damage) bool {
-		return d.Segment == why.Segment && d.Offset == why.Offset && (d.Index == 0 || d.Group == ledger.GroupID(g.ID) && d.Index == why.Index)
+		return d.Segment == why.Segment && d.Offset == why.Offset &&
+			(d.Index == 0 || d.Group == ledger.GroupID(g.ID) && d.Index == why.Index)
 	}) {
 		return
 	}
@@ -287,7 +294,8 @@ func (c *EntryCheck) VisitCopy(group uint32, k *journal.RecordCopy, p journal.Pl
 		}
 		for len(body) > 0 {
 			d.Offset = off - int64(len(body))
-			if body, d.Reason, _ = c.next(body); d.Reason != "" {
+			body, d.Reason, _ = c.next(body)
+			if d.Reason != "" {
 				c.Report(d)
 			}
 		}
@@ -314,7 +322,8 @@ func (c *EntryCheck) body(cmd *ledger.Command, d Damage, off int64) {
 		body = rest
 	}
 	if len(body) > 0 {
-		report(cmd.First+ledger.EntryID(cmd.Count)-1, off+int64(len(cmd.Body)-len(body)), "%d bytes after the last entry of a command", len(body))
+		report(cmd.First+ledger.EntryID(cmd.Count)-1, off+int64(len(cmd.Body)-len(body)),
+			"%d bytes after the last entry of a command", len(body))
 	}
 }
 

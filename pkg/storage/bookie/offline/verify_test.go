@@ -51,7 +51,8 @@ func TestOfflineIndexFarAway(t *testing.T) {
 		}
 		r := &VerifyReport{}
 		g := m.group()
-		if err := errors.Join(m.verify(r), m.log.Close()); err != nil || r.Metadata != 40 || g.First != 1 || g.Last != 40|far || g.Unreadable != 1 {
+		if err := errors.Join(m.verify(r), m.log.Close()); err != nil || r.Metadata != 40 || g.First != 1 ||
+			g.Last != 40|far || g.Unreadable != 1 {
 			t.Fatalf("%v; %d entries, %+v", err, r.Metadata, g)
 		}
 		here := 0
@@ -110,7 +111,8 @@ func TestOfflineMetadataSnapshots(t *testing.T) {
 			take(tc.snapshot)
 		}
 		got, g := verifyMeta(t, dir)
-		if tc.missing == 0 && len(got) > 0 || tc.missing > 0 && (len(got) != 1 || got[0].Index != tc.missing) || g.Unreadable > 0 || g.Damage != "" {
+		if tc.missing == 0 && len(got) > 0 || tc.missing > 0 && (len(got) != 1 || got[0].Index != tc.missing) ||
+			g.Unreadable > 0 || g.Damage != "" {
 			t.Errorf("with a snapshot up to %d: %+v, %+v", tc.snapshot, got, g)
 		}
 	}

@@ -110,7 +110,8 @@ func (a *AddressBook) Instance(id string) (string, bool) {
 func (a *AddressBook) checkInstance(head grpcmeta.MD) error {
 	is := datadir.IdentityIn(head)
 	if known, ok := a.Instance(is.BookieID); ok && is.Instance != "" && known != is.Instance {
-		return fmt.Errorf("%w: bookie %q is registered as instance %s, %s has answered", fault.ErrIdentity, is.BookieID, known, is.Instance)
+		return fmt.Errorf("%w: bookie %q is registered as instance %s, %s has answered", fault.ErrIdentity,
+			is.BookieID, known, is.Instance)
 	}
 	return nil
 }

@@ -123,7 +123,8 @@ func (ls *Links) Status(ctx context.Context, peer string) (*bookiepb.StatusRespo
 
 // OpenStream starts a streaming call of the Raft service, and checks that the expected peer answers it.
 func OpenStream[Q any, S grpc.ClientStream](
-	ctx context.Context, ls *Links, peer string, method func(bookiepb.RaftClient, context.Context, Q, ...grpc.CallOption) (S, error), req Q,
+	ctx context.Context, ls *Links, peer string, method func(bookiepb.RaftClient, context.Context, Q,
+		...grpc.CallOption) (S, error), req Q,
 ) (stream S, err error) {
 	ls.Get(Lane{Peer: peer, bulk: true}) // its handshake finds a peer that has moved
 	conn, err := ls.conn(peer)

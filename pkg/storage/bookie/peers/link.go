@@ -259,9 +259,11 @@ func (l *link) connect(ctx context.Context) (net.Conn, *bookiepb.Lane, error) {
 	return conn, lane, nil
 }
 
-// noteMoved records that a known bookie answers at another's address. After all addresses change there is no metadata leader to ask.
+// noteMoved records that a known bookie answers at another's address. After all addresses change there is no metadata leader to
+// ask.
 func (ls *Links) noteMoved(is datadir.Identity, addr string) {
-	if known, ok := ls.Book.Instance(is.BookieID); !ok || known != is.Instance || is.BookieID == ls.Self.BookieID || ls.CheckPeer(is, "") != nil {
+	known, ok := ls.Book.Instance(is.BookieID)
+	if !ok || known != is.Instance || is.BookieID == ls.Self.BookieID || ls.CheckPeer(is, "") != nil {
 		return
 	}
 	if ls.Book.Moved(is.BookieID, addr) {

@@ -72,11 +72,13 @@ func (d *crashDetector) refused(addr string) bool {
 
 // DetectCrashes calls died, on a goroutine made by start, for a peer whose port has refused connections for a time.
 func (ls *Links) DetectCrashes(ctx context.Context, after time.Duration, start func(func()) bool, died func(peer string)) {
-	ls.Lost = (&crashDetector{ctx: ctx, after: after, find: ls.Book.Address, dial: ls.Conns.Dial, died: died, start: start, suspect: map[string]bool{}}).lost
+	ls.Lost = (&crashDetector{
+		ctx: ctx, after: after, find: ls.Book.Address, dial: ls.Conns.Dial, died: died, start: start, suspect: map[string]bool{},
+	}).lost
 }
 
-// DiskReports holds which peers are nearly full, as each answer to a call of Raft says. A leader calls its followers several times
-// a second, so an older report is of a bookie that is gone or no follower, and is ignored.
+// DiskReports holds which peers are nearly full, as each answer to a call of Raft says. A leader calls its followers several
+// times a second, so an older report is of a bookie that is gone or no follower, and is ignored.
 type DiskReports struct {
 	full atomic.Int64
 

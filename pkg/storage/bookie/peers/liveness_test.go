@@ -93,7 +93,8 @@ func TestDiskReports(t *testing.T) {
 		full bool
 		want int64
 	}{{"b", false, 0}, {"b", true, 1}, {"b", true, 1}, {"c", true, 2}, {"b", false, 1}, {"b", false, 1}, {"c", false, 0}} {
-		if r.heard(step.peer, step.full, now); r.full.Load() != step.want {
+		r.heard(step.peer, step.full, now)
+		if r.full.Load() != step.want {
 			t.Errorf("step %d: %d are full, want %d", i, r.full.Load(), step.want)
 		}
 	}

@@ -148,7 +148,8 @@ func (c *MetaClient) Watch(ctx context.Context, prefix string, changed func(map[
 		state, live := map[string]metadata.Item{}, false
 		_ = c.rpc().Watch(c.self.Outgoing(ctx), c.pick(), prefix, func(items []metadata.Item, synced bool) { // any error: start again
 			for _, it := range items {
-				if state[it.Key] = it; it.Version == 0 {
+				state[it.Key] = it
+				if it.Version == 0 {
 					delete(state, it.Key)
 				}
 			}
@@ -182,8 +183,11 @@ func (c *MetaClient) Put(ctx context.Context, key string, version int64, record 
 	return c.Commit(ctx, metadata.Txn{}.If(key, version).Then(metadata.Put(key, value)))
 }
 
-// GroupRecord reads a group's record and its version. It takes a timeout: the metadata's quorum may need the replica that waits here.
-func (c *MetaClient) GroupRecord(ctx context.Context, id ledger.GroupID, timeout time.Duration) (metadata.GroupInfo, int64, error) {
+// GroupRecord reads a group's record and its version. It takes a timeout: the metadata's quorum may need the replica that waits
+// here.
+func (c *MetaClient) GroupRecord(
+	ctx context.Context, id ledger.GroupID, timeout time.Duration,
+) (metadata.GroupInfo, int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	it, err := c.Get(ctx, metadata.GroupKey(id))

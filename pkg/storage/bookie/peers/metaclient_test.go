@@ -52,13 +52,17 @@ func TestMetaClientAsksAgain(t *testing.T) {
 			bookiepb.RegisterMetadataServer(server, service)
 			served := make(chan error, 1)
 			go func() { served <- server.Serve(l) }()
-			defer func() { server.Stop(); <-served }()
+			defer func() {
+				server.Stop()
+				<-served
+			}()
 
 			conns := NewConns(nil)
 			defer conns.Close()
 			client := &MetaClient{
 				members: []string{"a"}, conns: conns,
-				book: OpenAddressBook(simdisk.NewMem(), "/data", []datadir.Member{{ID: "a", Address: l.Addr().String()}}, storagetest.Logger(t)),
+				book: OpenAddressBook(simdisk.NewMem(), "/data", []datadir.Member{{ID: "a", Address: l.Addr().String()}},
+					storagetest.Logger(t)),
 			}
 			err := client.Commit(t.Context(), metadata.Txn{}.Then(metadata.Put("/k", nil)))
 			if !errors.Is(err, c.want) || service.asked.Load() != c.asked {

@@ -12,7 +12,9 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-func (l *link) SendSnapshot(ctx context.Context, group ledger.GroupID, head *bookiepb.InstallSnapshotHead, data io.Reader) (*bookiepb.RaftResponse, error) {
+func (l *link) SendSnapshot(
+	ctx context.Context, group ledger.GroupID, head *bookiepb.InstallSnapshotHead, data io.Reader,
+) (*bookiepb.RaftResponse, error) {
 	conn, err := l.owner.conn(l.peer)
 	if err != nil {
 		return nil, err

@@ -87,7 +87,8 @@ func (c *Census) trackGroup(g *metadata.GroupInfo, behind map[replicaKey]stall) 
 
 // keepsUp reports whether a replica is within MaxLag of its leader and lacks no more records.
 func keepsUp(st, lead *bookiepb.GroupStatus) bool {
-	return st.GetLeaderId() == lead.GetLeaderId() && st.GetApplied()+MaxLag >= lead.GetApplied() && st.GetMissing() <= lead.GetMissing()
+	return st.GetLeaderId() == lead.GetLeaderId() && st.GetApplied()+MaxLag >= lead.GetApplied() &&
+		st.GetMissing() <= lead.GetMissing()
 }
 
 // find returns the status of any replica of a group that matches, or nil.

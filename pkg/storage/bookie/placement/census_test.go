@@ -8,8 +8,9 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// One replica leaves, and who takes its place copies the group for long. Meanwhile another one is lost: the bookie that takes that
-// place waits for its turn, and does not make way for the next one. It does when nothing is copied any more, and it still comes no further.
+// One replica leaves, and who takes its place copies the group for long. Meanwhile another one is lost: the bookie that takes
+// that place waits for its turn, and does not make way for the next one. It does when nothing is copied any more, and it still
+// comes no further.
 func TestNewcomerWaitsForItsTurn(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -37,8 +38,8 @@ func TestNewcomerWaitsForItsTurn(t *testing.T) {
 	}
 }
 
-// A bookie that is decommissioned has been removed from a group, and is to keep what it has until all others have everything. One of them
-// comes no further. It is replaced, or the decommission would never end.
+// A bookie that is decommissioned has been removed from a group, and is to keep what it has until all others have everything. One
+// of them comes no further. It is replaced, or the decommission would never end.
 func TestRemovedReplicaBlocksNoMove(t *testing.T) {
 	groups, now, seen := parseGroups("1:dbc(a)"), time.Now(), Census{}
 	for range 100 {
@@ -53,8 +54,8 @@ func TestRemovedReplicaBlocksNoMove(t *testing.T) {
 	}
 }
 
-// The group's leader, or the newcomer itself, gives no answer now and then. That is no progress of a newcomer that is stuck: it would never
-// be replaced.
+// The group's leader, or the newcomer itself, gives no answer now and then. That is no progress of a newcomer that is stuck: it
+// would never be replaced.
 func TestStallSurvivesMissedProbes(t *testing.T) {
 	groups, now, seen := parseGroups("1:dbc(a)"), time.Now(), Census{}
 	lead := &bookiepb.StatusResponse{Groups: []*bookiepb.GroupStatus{{Group: 1, LeaderId: "b", Ready: true, Applied: 1000}}}

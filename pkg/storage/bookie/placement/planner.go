@@ -39,7 +39,9 @@ type Planner struct {
 
 // newPlanner plans for groups of factor replicas.
 func newPlanner(hosts []Host, groups []metadata.GroupInfo, factor int) *Planner {
-	b := &Planner{hosts: slices.Clone(hosts), groups: slices.Clone(groups), load: map[string]int{}, preferred: map[string]int{}, factor: factor}
+	b := &Planner{
+		hosts: slices.Clone(hosts), groups: slices.Clone(groups), load: map[string]int{}, preferred: map[string]int{}, factor: factor,
+	}
 	slices.SortFunc(b.hosts, func(x, y Host) int { return cmp.Compare(x.ID, y.ID) })
 	slices.SortFunc(b.groups, func(x, y metadata.GroupInfo) int { return cmp.Compare(x.ID, y.ID) })
 	for _, g := range groups {
@@ -149,8 +151,9 @@ func (b *Planner) countInRack(rack string, ids []string) int {
 
 // Move is a change of a group's replicas.
 type Move struct {
-	Info    metadata.GroupInfo // the new record
-	Out, In string             // Out is empty when the group grows, In when its growth is cancelled; both for another preferred leader
+	Info metadata.GroupInfo // the new record
+	// Out is empty when the group grows, In when its growth is cancelled; both for another preferred leader
+	Out, In string
 }
 
 // Moves plans moves: first off dead and decommissioned bookies, then to grow under-replicated groups.
@@ -333,8 +336,8 @@ func (b *Planner) nextToReplace(g *metadata.GroupInfo) string {
 	return cmp.Or(dead, b.find(g.Replicas, func(h *Host) bool { return h.Leaving }))
 }
 
-// blocker returns the full or stuck replica that holds up a change. Only one is replaced per change, decommissioned ones aside: it
-// keeps its data until the change ends, so a group too large for all would fill disk after disk.
+// blocker returns the full or stuck replica that holds up a change. Only one is replaced per change, decommissioned ones aside:
+// it keeps its data until the change ends, so a group too large for all would fill disk after disk.
 func (b *Planner) blocker(g *metadata.GroupInfo) string {
 	again := b.find(g.Former, func(h *Host) bool { return b.unfit(g, h) && !h.Leaving }) != ""
 	return b.find(g.Replicas, func(h *Host) bool { return b.unfit(g, h) && (!again || h.Leaving) })

@@ -71,7 +71,10 @@ func TestGrowMembers(t *testing.T) {
 func parseHosts(text string) []Host {
 	var out []Host
 	for _, word := range strings.Fields(text) {
-		h := Host{Dead: strings.Contains(word, "!"), Leaving: strings.Contains(word, "-"), Full: strings.Contains(word, "#"), Suspect: strings.Contains(word, "?")}
+		h := Host{
+			Dead: strings.Contains(word, "!"), Leaving: strings.Contains(word, "-"), Full: strings.Contains(word, "#"),
+			Suspect: strings.Contains(word, "?"),
+		}
 		h.Silent = strings.Contains(word, "~")
 		if strings.Contains(word, "*") {
 			h.Full, h.Lacks = true, []ledger.GroupID{1, 2}
@@ -203,7 +206,8 @@ func TestReplace(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			moves := newPlanner(parseHosts(c.hosts), parseGroups(c.groups), 3).Moves()
 			for _, m := range moves {
-				if slices.Contains(m.Info.Replicas, m.Out) || !slices.Contains(m.Info.Replicas, m.In) || !slices.Contains(m.Info.Former, m.Out) {
+				if slices.Contains(m.Info.Replicas, m.Out) || !slices.Contains(m.Info.Replicas, m.In) ||
+					!slices.Contains(m.Info.Former, m.Out) {
 					t.Errorf("%s for %s gives %s", m.In, m.Out, showGroup(&m.Info))
 				}
 			}
@@ -321,7 +325,9 @@ func TestBadGroupRecordStopsPlacement(t *testing.T) {
 	if got, err := GroupRecords(map[string]metadata.Item{good.Key: good}); err != nil || len(got) != 1 || got[0].ID != 1 {
 		t.Fatalf("%+v, %v", got, err)
 	}
-	for name, value := range map[string]string{"junk": "junk", "another group's": `{"id":3,"replicas":["a"]}`, "nobody's": `{"id":2}`} {
+	for name, value := range map[string]string{
+		"junk": "junk", "another group's": `{"id":3,"replicas":["a"]}`, "nobody's": `{"id":2}`,
+	} {
 		bad := metadata.Item{Key: metadata.GroupKey(2), Value: []byte(value), Version: 1}
 		_, err := GroupRecords(map[string]metadata.Item{good.Key: good, bad.Key: bad})
 		if !errors.Is(err, ErrBadGroupRecord) || !strings.Contains(err.Error(), bad.Key) {

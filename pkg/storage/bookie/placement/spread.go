@@ -28,7 +28,9 @@ func (c *Census) Spread(b *Planner, after time.Duration) (Move, bool) {
 		}
 	}
 	s.bookies = len(b.hosts)
-	if after <= 0 || s.stable < after || slices.ContainsFunc(b.groups, func(g metadata.GroupInfo) bool { return g.Changing() || b.idle[g.ID] }) {
+	if after <= 0 || s.stable < after || slices.ContainsFunc(b.groups, func(g metadata.GroupInfo) bool {
+		return g.Changing() || b.idle[g.ID]
+	}) {
 		return Move{}, false
 	}
 	if m, ok := b.spreadReplica(c.hasRoom); ok {
@@ -42,7 +44,8 @@ func (c *Census) Spread(b *Planner, after time.Duration) (Move, bool) {
 func (c *Census) hasRoom(id string, g *metadata.GroupInfo) bool {
 	holder := c.Answers[g.Replicas[0]]
 	status := GroupStatus(holder, g.ID)
-	return status != nil && holder.GetRoom() > 0 && c.Answers[id].GetRoom() > 2*status.GetBytes() && !slices.Contains(c.spreading.wereFull, id)
+	return status != nil && holder.GetRoom() > 0 && c.Answers[id].GetRoom() > 2*status.GetBytes() &&
+		!slices.Contains(c.spreading.wereFull, id)
 }
 
 // spreadReplica moves a follower to a bookie with at least two replicas fewer, if no more replicas share a rack afterwards.
@@ -68,7 +71,10 @@ func (b *Planner) spreadReplica(hasRoom func(string, *metadata.GroupInfo) bool) 
 }
 
 func (b *Planner) allEligible(ids []string) bool {
-	return !slices.ContainsFunc(ids, func(id string) bool { h := b.host(id); return h == nil || !h.eligible() })
+	return !slices.ContainsFunc(ids, func(id string) bool {
+		h := b.host(id)
+		return h == nil || !h.eligible()
+	})
 }
 
 // spreadLead prefers another replica as a group's leader if that one is preferred by at least two groups fewer.

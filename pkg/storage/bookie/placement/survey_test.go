@@ -41,8 +41,13 @@ func TestSurveyStuck(t *testing.T) {
 		{"d takes a's", "a", nil, []*bookiepb.StatusResponse{up("d", false)}, "[]"},
 		{"d does not answer", "a", nil, []*bookiepb.StatusResponse{up("b", false), nil}, "[1]"},
 		{"d is full", "a", nil, []*bookiepb.StatusResponse{up("d", true)}, "[1]"},
-		{"d takes nothing by order", "a", []metadata.Item{mode("d", `{"readOnly":true}`)}, []*bookiepb.StatusResponse{up("d", false)}, "[1]"},
-		{"d leaves itself", "a", []metadata.Item{mode("d", `{"decommission":true}`)}, []*bookiepb.StatusResponse{up("d", false)}, "[1]"},
+		{
+			"d takes nothing by order", "a", []metadata.Item{mode("d", `{"readOnly":true}`)},
+			[]*bookiepb.StatusResponse{up("d", false)}, "[1]",
+		},
+		{
+			"d leaves itself", "a", []metadata.Item{mode("d", `{"decommission":true}`)}, []*bookiepb.StatusResponse{up("d", false)}, "[1]",
+		},
 		{"a is on its way out of b's second group", "b", nil, []*bookiepb.StatusResponse{up("a", false), up("d", false)}, "[2]"},
 	} {
 		s, err := survey(c.modes, c.answers)

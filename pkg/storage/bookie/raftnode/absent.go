@@ -15,8 +15,8 @@ const (
 	absenceLook  = 500 * time.Millisecond
 )
 
-// absences lets a failed call to an absent follower last until that answers a heartbeat. Raft doubles its pause after each failure,
-// up to ten seconds, and a bookie that is back would wait that long for its entries.
+// absences lets a failed call to an absent follower last until that answers a heartbeat. Raft doubles its pause after each
+// failure, up to ten seconds, and a bookie that is back would wait that long for its entries.
 type absences struct {
 	mu sync.Mutex
 	by map[raft.ServerID]absence

@@ -17,7 +17,10 @@ func TestFailedCallLastsUntilItsFollowerIsBack(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			a := absences{by: map[raft.ServerID]absence{}}
 			a.heard("b")
-			a.await("b", func() bool { t.Error("a follower that has just answered is waited for"); return false }, nil)
+			a.await("b", func() bool {
+				t.Error("a follower that has just answered is waited for")
+				return false
+			}, nil)
 			time.Sleep(absentAfter)
 			began, closed := time.Now(), make(chan struct{})
 			time.AfterFunc(at, func() {

@@ -76,7 +76,8 @@ func (a *readAhead) fill(args *raft.AppendEntriesRequest, limit int) {
 	}
 	for next := args.PrevLogEntry + uint64(len(entries)) + 1; len(entries) < limit; next++ {
 		n, ok := a.log.Size(next)
-		if bytes += n; !ok || bytes > aheadBytes && len(entries) > 0 {
+		bytes += n
+		if !ok || bytes > aheadBytes && len(entries) > 0 {
 			break
 		}
 		e := &raft.Log{}

@@ -80,7 +80,8 @@ func TestReadAheadSendsTheWholeLog(t *testing.T) {
 				if e.Index != prev+uint64(i)+1 {
 					t.Fatalf("seed %d: entry %d where %d belongs", seed, e.Index, prev+uint64(i)+1)
 				}
-				if bytes += len(e.Data); i >= own && bytes > aheadBytes {
+				bytes += len(e.Data)
+				if i >= own && bytes > aheadBytes {
 					t.Fatalf("seed %d: %d bytes were filled up", seed, bytes)
 				}
 			}
@@ -162,8 +163,8 @@ func (c narrowConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// A follower that lags is behind a line on which as many large entries as raft puts into a call, or as many small ones as are added, do
-// not arrive in the time that a call may take. It catches up nevertheless.
+// A follower that lags is behind a line on which as many large entries as raft puts into a call, or as many small ones as are
+// added, do not arrive in the time that a call may take. It catches up nevertheless.
 func TestLaggingFollowerOnASlowLink(t *testing.T) {
 	catchesUp(t, 24, 5<<20, 6<<20, 24)
 	catchesUp(t, 4000, 4<<10, 512<<10, 100)

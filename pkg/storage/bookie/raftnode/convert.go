@@ -51,7 +51,8 @@ func appendFromPB(m *bookiepb.AppendEntries) (*raft.AppendEntriesRequest, error)
 			return nil, err
 		}
 		e := &logs[i]
-		e.Index, e.Term, e.Type, e.Data, e.Extensions = l.GetIndex(), l.GetTerm(), raft.LogType(l.GetType()), l.GetData(), l.GetExtensions()
+		e.Index, e.Term, e.Type, e.Data, e.Extensions = l.GetIndex(), l.GetTerm(), raft.LogType(l.GetType()),
+			l.GetData(), l.GetExtensions()
 		if n := l.GetAppendedAtNanos(); n != 0 {
 			e.AppendedAt = time.Unix(0, n)
 		}

@@ -29,10 +29,12 @@ func TestLaggingLetsFullFollowersGo(t *testing.T) {
 	l.sent("full", 3, true)
 	l.sent("roomy", 4, true)
 	full := []raft.ServerID{"sending", "full", "unknown"}
-	if l.Release(full, now.Add(FullFollowerGrace/2)); l.Limit(9) != 2 {
+	l.Release(full, now.Add(FullFollowerGrace/2))
+	if l.Limit(9) != 2 {
 		t.Error("one was given up too soon")
 	}
-	if l.Release(full, now.Add(FullFollowerGrace+time.Second)); l.Limit(9) != 3 {
+	l.Release(full, now.Add(FullFollowerGrace+time.Second))
+	if l.Limit(9) != 3 {
 		t.Errorf("the log is kept to %d, not to where the one with room is", l.Limit(9))
 	}
 }
@@ -63,7 +65,8 @@ func TestFullFollowerIsAskedAgain(t *testing.T) {
 				defer lanesOn(n, "b", service.Exchange)()
 				var said []answer
 				defer answerCalls(follower, func(req *raft.AppendEntriesRequest) answer {
-					if said = append(said, tc.full); len(req.Entries) == 0 {
+					said = append(said, tc.full)
+					if len(req.Entries) == 0 {
 						said[len(said)-1] = tc.then
 					}
 					return said[len(said)-1]
@@ -101,7 +104,9 @@ func TestReserve(t *testing.T) {
 
 	h := fault.NewHealth(nil)
 	helps := true
-	bolt := storagetest.NewFullStore(func() bool { return r.Missing() == 0 || !helps }, &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC})
+	bolt := storagetest.NewFullStore(func() bool {
+		return r.Missing() == 0 || !helps
+	}, &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC})
 	s := &GuardedStore{Store: WithReserve(bolt, r), Health: h, Stop: make(chan struct{})}
 	disk.SetCapacity(16 << 10) // somebody else has filled it
 	if err := s.StoreLogs(storagetest.Logs(1, 1, 1)); err != nil || r.Missing() == 0 {
@@ -150,7 +155,9 @@ func TestReserve(t *testing.T) {
 func TestQuotaOfTheMetadata(t *testing.T) {
 	full := &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.EDQUOT}
 	h := fault.NewHealth(nil)
-	s := &GuardedStore{Store: WithReserve(storagetest.NewFullStore(func() bool { return true }, full), &datadir.Reserve{}), Health: h}
+	s := &GuardedStore{
+		Store: WithReserve(storagetest.NewFullStore(func() bool { return true }, full), &datadir.Reserve{}), Health: h,
+	}
 	if err := s.StoreLogs(storagetest.Logs(1, 1, 1)); !errors.Is(err, journal.ErrNoSpace) || !h.OK() {
 		t.Errorf("%v; alive %t", err, h.OK())
 	}
@@ -182,15 +189,17 @@ func TestReserveIsForWhatReplacesACutTail(t *testing.T) {
 	}
 }
 
-// The metadata have a disk of their own, and that is full. The reserve, on another one, would not help: a replica without it takes no
-// entries that its group can do without.
+// The metadata have a disk of their own, and that is full. The reserve, on another one, would not help: a replica without it
+// takes no entries that its group can do without.
 func TestReserveIsNotForOtherDisks(t *testing.T) {
 	disk := simdisk.NewMem()
 	disk.SetCapacity(100 << 10)
 	if err := disk.MkdirAll("/m"); err != nil {
 		t.Fatal(err)
 	}
-	r := datadir.OpenReserve(&settings.Options{FS: disk, DataDir: "/m", Reserve: 16 << 10, MinFreeSpace: 10 << 10}, slog.New(slog.DiscardHandler))
+	r := datadir.OpenReserve(&settings.Options{
+		FS: disk, DataDir: "/m", Reserve: 16 << 10, MinFreeSpace: 10 << 10,
+	}, slog.New(slog.DiscardHandler))
 	full := &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}
 	s := WithReserve(storagetest.NewFullStore(func() bool { return true }, full), r)
 	if err := s.StoreLogs(storagetest.Logs(1, 1, 1)); !errors.Is(err, journal.ErrNoSpace) || r.Missing() > 0 || r.Released() {

@@ -194,7 +194,8 @@ func startPlain(c *testGroup, r *replica) {
 		Stream: simStream{port, c.net.Dialer(r.id)}, MaxPool: 3, Timeout: 10 * time.Second, Logger: conf.Logger,
 	})}
 	var err error
-	if r.raft, err = raft.NewRaft(conf, r.fsm, r.log, r.log, r.snaps, transport); err != nil {
+	r.raft, err = raft.NewRaft(conf, r.fsm, r.log, r.log, r.snaps, transport)
+	if err != nil {
 		c.t.Fatal(err)
 	}
 	r.stop = func() {
@@ -263,7 +264,8 @@ func startAsBookie(c *testGroup, r *replica) {
 		members = append(members, datadir.Member{ID: id, Address: storagetest.Address(id)})
 	}
 	conns := peers.NewConns(c.net.Dialer(r.id))
-	links := peers.NewLinks(datadir.Identity{ClusterID: "test", BookieID: r.id}, peers.OpenAddressBook(simdisk.NewMem(), "/data", members, log), conns, log)
+	links := peers.NewLinks(datadir.Identity{ClusterID: "test", BookieID: r.id},
+		peers.OpenAddressBook(simdisk.NewMem(), "/data", members, log), conns, log)
 	r.health = fault.NewHealth(nil)
 	n := &Node{Health: r.health, Log: log, Wait: 10 * time.Second, Stop: make(chan struct{})}
 	o := settings.Options{Raft: settings.RaftOptions{RPCTimeout: 10 * time.Second, SnapshotTimeout: time.Minute}}
@@ -459,19 +461,22 @@ func TestFullDiskBehindACutTail(t *testing.T) {
 	})
 }
 
-// One of two replicas leads, removes itself, and loses the lead before the other has heard of that. The library elects nobody any more:
-// the one has no vote by its own log, the other gets none from it because its log is shorter. Ours has the other one lead first, see
-// TestOneOfTwoMembersDoesNotRemoveItself.
+// One of two replicas leads, removes itself, and loses the lead before the other has heard of that. The library elects nobody any
+// more: the one has no vote by its own log, the other gets none from it because its log is shorter. Ours has the other one lead
+// first, see TestOneOfTwoMembersDoesNotRemoveItself.
 func TestOneOfTwoRemovesItself(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newTrio(t, startPlain, simAddress)
 		defer c.stopAll()
 		left, gone := c.all["a"], c.all["b"]
 		entry := func(index uint64, servers ...raft.Server) *raft.Log {
-			return &raft.Log{Index: index, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: servers})}
+			return &raft.Log{
+				Index: index, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: servers}),
+			}
 		}
 		a, b := raft.Server{ID: "a", Address: simAddress("a")}, raft.Server{ID: "b", Address: simAddress("b")}
-		if err := errors.Join(left.log.StoreLog(entry(1, a, b)), gone.log.StoreLogs([]*raft.Log{entry(1, a, b), entry(2, a)})); err != nil {
+		err := errors.Join(left.log.StoreLog(entry(1, a, b)), gone.log.StoreLogs([]*raft.Log{entry(1, a, b), entry(2, a)}))
+		if err != nil {
 			t.Fatal(err)
 		}
 		c.start(c, left)

@@ -180,7 +180,8 @@ func (n *Node) watchLeadership() {
 
 // termBarrier waits until the whole log is applied and returns the term. After a failure it backs off and returns 0.
 func (n *Node) termBarrier() uint64 {
-	if term := n.Raft.CurrentTerm(); n.Barrier() == nil {
+	term := n.Raft.CurrentTerm()
+	if n.Barrier() == nil {
 		return term
 	}
 	select {
@@ -272,8 +273,8 @@ func (n *Node) Apply(command []byte, timeout time.Duration) raft.ApplyFuture {
 // Barrier waits until all that was proposed before is applied, or the node stops.
 func (n *Node) Barrier() error { return endsWith(n.Raft.Barrier(n.Wait), n.Stop).Error() }
 
-// endsWith makes a future fail with raft.ErrRaftShutdown once stop is closed. Raft never answers the proposals that are left in its
-// queue. Its futures have a field for this, which it sets only for snapshots (TestQueuedProposalsEnd).
+// endsWith makes a future fail with raft.ErrRaftShutdown once stop is closed. Raft never answers the proposals that are left in
+// its queue. Its futures have a field for this, which it sets only for snapshots (TestQueuedProposalsEnd).
 func endsWith[F raft.Future](future F, stop chan struct{}) F {
 	if v := reflect.ValueOf(future); v.Kind() == reflect.Pointer { // else it has failed already
 		v.Elem().Field(0).FieldByName("ShutdownCh").Set(reflect.ValueOf(stop)) // a search through embedded structs is slow
@@ -353,7 +354,8 @@ func (n *Node) Leader() string {
 
 // Campaign starts an election now, unless the replica abstains or knows a new leader. Peers vote without awaiting their timeout.
 func (n *Node) Campaign(peer string, timeout time.Duration) {
-	if leader := n.Leader(); leader != peer && leader != "" || n.Raft.State() != raft.Follower || !n.Health.OK() || n.Transport.abstains.Load() {
+	leader := n.Leader()
+	if leader != peer && leader != "" || n.Raft.State() != raft.Follower || !n.Health.OK() || n.Transport.abstains.Load() {
 		return
 	}
 	select {

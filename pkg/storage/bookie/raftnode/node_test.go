@@ -35,8 +35,8 @@ func TestRaftLogLevels(t *testing.T) {
 	}
 }
 
-// A newcomer has the beginning of the log only, by which it is the only member, or one of those of long ago. It does not stand for
-// election when it starts, nor when the process of its leader is gone.
+// A newcomer has the beginning of the log only, by which it is the only member, or one of those of long ago. It does not stand
+// for election when it starts, nor when the process of its leader is gone.
 func TestNewcomerDoesNotCampaign(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, voters := range [][]string{{"a"}, {"a", "b", "c"}} {
@@ -57,8 +57,8 @@ func TestNewcomerDoesNotCampaign(t *testing.T) {
 	})
 }
 
-// The newest snapshot is damaged, and the log does not reach back to the one before it. The replica says that it is damaged, where raft
-// panics: nothing else of the process would go on, and a new member of the metadata would never begin anew.
+// The newest snapshot is damaged, and the log does not reach back to the one before it. The replica says that it is damaged,
+// where raft panics: nothing else of the process would go on, and a new member of the metadata would never begin anew.
 func TestLogWithoutItsSnapshotIsDamaged(t *testing.T) {
 	s := raft.NewInmemStore()
 	if err := s.StoreLogs(storagetest.Logs(5, 9, 1)); err != nil {
@@ -87,7 +87,8 @@ func (s *twoSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 	return s.InmemSnapshotStore.Open(id)
 }
 
-// The newest snapshot cannot be opened, and what it has is not in the log: the replica does not start as one that has never had it.
+// The newest snapshot cannot be opened, and what it has is not in the log: the replica does not start as one that has never had
+// it.
 func TestStartWithAnOlderSnapshot(t *testing.T) {
 	for _, last := range []uint64{0, 7, 9} {
 		s := raft.NewInmemStore()
@@ -97,7 +98,9 @@ func TestStartWithAnOlderSnapshot(t *testing.T) {
 		snaps := &twoSnapshots{raft.NewInmemSnapshotStore(), raft.SnapshotMeta{ID: "newer", Index: 8, Term: 1}}
 		putSnapshot(t, snaps, 4, 1, binary.BigEndian.AppendUint64(nil, 4))
 		n := newSilent()
-		err := tryStart(t, n, Options{FSM: &tally{}, Store: s, Snapshots: &LockedSnapshots{SnapshotStore: snaps, Log: s, Diverged: func(err error) { t.Error(err) }}})
+		err := tryStart(t, n, Options{
+			FSM: &tally{}, Store: s, Snapshots: &LockedSnapshots{SnapshotStore: snaps, Log: s, Diverged: func(err error) { t.Error(err) }},
+		})
 		if err == nil {
 			n.Close(t.Context())
 		}
@@ -112,7 +115,9 @@ func TestStartWithASnapshotThatIsNotRestored(t *testing.T) {
 	s, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 	putSnapshot(t, snaps, 4, 1, nil) // its number is missing
 	n := newSilent()
-	err := tryStart(t, n, Options{FSM: &tally{}, Store: s, Snapshots: &LockedSnapshots{SnapshotStore: snaps, Log: s, Diverged: func(err error) { t.Error(err) }}})
+	err := tryStart(t, n, Options{
+		FSM: &tally{}, Store: s, Snapshots: &LockedSnapshots{SnapshotStore: snaps, Log: s, Diverged: func(err error) { t.Error(err) }},
+	})
 	if !fault.Judge(err).Transient() {
 		t.Errorf("it starts: %v", err)
 	}

@@ -106,7 +106,8 @@ func (s *schedule) reopenLocked() {
 
 // urgentLocked reports whether the entries that a follower lacks must not wait.
 func (s *schedule) urgentLocked(id raft.ServerID, f *slot) bool {
-	return s.chosenAt.IsZero() || slices.Contains(s.prompt, id) || f.matched < max(s.hurryTo, f.offered) || s.bytes-f.bytes >= lateBytes
+	return s.chosenAt.IsZero() || slices.Contains(s.prompt, id) || f.matched < max(s.hurryTo, f.offered) ||
+		s.bytes-f.bytes >= lateBytes
 }
 
 // await returns when a call is due, or closed is. The slot is nil for a call that the schedule does not follow. current says that
@@ -186,7 +187,8 @@ func (s *schedule) ended(id raft.ServerID, f *slot, args *raft.AppendEntriesRequ
 	defer s.mu.Unlock()
 	f.overdue.Stop()
 	if !accepted {
-		if f.matched = 0; slices.Contains(s.prompt, id) {
+		f.matched = 0
+		if slices.Contains(s.prompt, id) {
 			s.reopenLocked()
 		}
 		return
@@ -207,7 +209,8 @@ func (s *schedule) chooseLocked(id raft.ServerID) {
 	if slices.Contains(s.prompt, id) || !slices.Contains(voters, string(id)) {
 		return
 	}
-	if s.prompt = append(s.prompt, id); len(s.prompt) >= len(voters)/2 {
+	s.prompt = append(s.prompt, id)
+	if len(s.prompt) >= len(voters)/2 {
 		s.chosenAt = time.Now()
 	}
 }

@@ -49,7 +49,10 @@ func newScheduled(t *testing.T, voters int, others ...string) *scheduled {
 	for id, p := range l.peers {
 		l.wg.Go(func() { l.replicate(raft.ServerID(id), p) })
 	}
-	t.Cleanup(func() { close(l.closed); l.wg.Wait() })
+	t.Cleanup(func() {
+		close(l.closed)
+		l.wg.Wait()
+	})
 	time.Sleep(2 * callTime)
 	return l
 }
@@ -72,7 +75,10 @@ func (l *scheduled) commitIndex() uint64 {
 }
 
 func (l *scheduled) store(kind raft.LogType, size int) (index uint64) {
-	l.locked(func() { l.end++; index = l.end })
+	l.locked(func() {
+		l.end++
+		index = l.end
+	})
 	l.stored([]*raft.Log{{Index: index, Type: kind, Data: make([]byte, size)}})
 	return index
 }
@@ -89,7 +95,10 @@ func (l *scheduled) replicate(id raft.ServerID, p *peer) {
 		}
 		var was peer
 		args.LeaderCommitIndex = l.commitIndex()
-		l.locked(func() { p.calls++; was, args.Entries = *p, make([]*raft.Log, l.end-p.has) })
+		l.locked(func() {
+			p.calls++
+			was, args.Entries = *p, make([]*raft.Log, l.end-p.has)
+		})
 		select {
 		case <-time.After(was.delay):
 		case <-l.closed:
@@ -111,7 +120,8 @@ func (l *scheduled) peer(id string) (p peer) {
 func (l *scheduled) commitsIn(t *testing.T, limit time.Duration) {
 	t.Helper()
 	index := l.store(raft.LogCommand, 100)
-	if time.Sleep(limit); l.commitIndex() < index {
+	time.Sleep(limit)
+	if l.commitIndex() < index {
 		t.Fatalf("entry %d is not committed after %v", index, limit)
 	}
 }
@@ -154,7 +164,8 @@ func TestLateFollowerStandsIn(t *testing.T) {
 				time.Sleep(time.Duration(rng.Intn(2)) * time.Duration(rng.Int63n(int64(2*choiceLasts))))
 				p, delay := l.peers[l.voters[1+rng.Intn(2)]], time.Duration(0)
 				l.locked(func() {
-					if delay = p.delay; rng.Intn(2) == 0 {
+					delay = p.delay
+					if rng.Intn(2) == 0 {
 						p.delay = time.Second
 					} else {
 						p.fault = errors.New("down")
@@ -195,7 +206,8 @@ func TestWhatEndsALateFollowersWait(t *testing.T) {
 				t.Fatal("the slower follower is not late")
 			}
 			event(l)
-			if time.Sleep(2 * callTime); l.peer("f2").has != l.end {
+			time.Sleep(2 * callTime)
+			if l.peer("f2").has != l.end {
 				t.Errorf("after %s it has %d of %d", name, l.peer("f2").has, l.end)
 			}
 		})
@@ -206,7 +218,9 @@ func TestHeartbeatsAndProbesNeverWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newScheduled(t, 3)
 		l.commitsIn(t, 4*callTime)
-		for _, args := range []raft.AppendEntriesRequest{{Term: 1}, {Term: 1, PrevLogEntry: 7}, {Term: 0, PrevLogEntry: 1}, {Term: 2, PrevLogEntry: 1}} {
+		for _, args := range []raft.AppendEntriesRequest{
+			{Term: 1}, {Term: 1, PrevLogEntry: 7}, {Term: 0, PrevLogEntry: 1}, {Term: 2, PrevLogEntry: 1},
+		} {
 			began := time.Now()
 			if _, current := l.await("f2", &args, nil); current || time.Since(began) > 0 {
 				t.Errorf("%+v: current %t after %v", args, current, time.Since(began))

@@ -40,7 +40,9 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 	silence := time.AfterFunc(peers.HandshakeTimeout, func() { _ = conn.Close() })
 	defer silence.Stop()
 	lane := bookiepb.NewLane(conn)
-	if err := lane.Answer(s.Links.Self.Hello(), func(h *bookiepb.RaftHello) error { return s.checkPeer(datadir.IdentityOf(h)) }); err != nil {
+	if err := lane.Answer(s.Links.Self.Hello(), func(h *bookiepb.RaftHello) error {
+		return s.checkPeer(datadir.IdentityOf(h))
+	}); err != nil {
 		return err
 	}
 	answers := make(chan *bookiepb.RaftResponse, 64) // nil answers a ping
@@ -76,7 +78,8 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 			continue
 		default:
 		}
-		if workers++; workers > maxCallsPerPeer {
+		workers++
+		if workers > maxCallsPerPeer {
 			return fmt.Errorf("%d raft calls of one peer wait", maxCallsPerPeer)
 		}
 		wg.Go(func() {
@@ -181,7 +184,8 @@ func (s *Service) InstallSnapshot(stream grpc.ClientStreamingServer[bookiepb.Sna
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	// Raft reads snapshots in its main loop: without a timeout for each chunk, a leader that dies half-way would keep it from voting.
+	// Raft reads snapshots in its main loop: without a timeout for each chunk, a leader that dies half-way would keep it from
+	// voting.
 	reader := ReadChunks(first, func() (*bookiepb.SnapshotChunk, error) {
 		defer time.AfterFunc(s.Opts.RPCTimeout, cancel).Stop()
 		return stream.Recv()

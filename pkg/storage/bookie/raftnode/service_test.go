@@ -64,7 +64,9 @@ func TestSilentLaneEnds(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				n := storagetest.NewNet()
 				ls := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-				service := &Service{Links: ls, Find: func(ledger.GroupID) *Transport { return nil }, Opts: settings.RaftOptions{RPCTimeout: time.Second}}
+				service := &Service{
+					Links: ls, Find: func(ledger.GroupID) *Transport { return nil }, Opts: settings.RaftOptions{RPCTimeout: time.Second},
+				}
 				defer lanesOn(n, "b", service.Exchange)()
 				conn, err := n.Dialer("a")(t.Context(), "b:1")
 				if err != nil {
@@ -131,7 +133,8 @@ func TestSilentPeerIsDialledAgain(t *testing.T) {
 	})
 }
 
-// A call waits for a peer that is away, while others commit more. What was committed when the call was made is not what the peer has missed.
+// A call waits for a peer that is away, while others commit more. What was committed when the call was made is not what the peer
+// has missed.
 func TestCallThatWaitedDoesNotSayWhatIsCommitted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := storagetest.NewNet()
@@ -186,10 +189,13 @@ func peerB(answers func(*bookiepb.RaftRequest) bool) func(context.Context, net.C
 
 // What an error says cannot end a lane, on which other groups' calls are answered, too.
 func TestAnswerCanBeEncoded(t *testing.T) {
-	tr := newTransport(1, testLinks(t, datadir.Member{ID: "b", Address: "b:1"}), fault.NewHealth(nil), settings.RaftOptions{RPCTimeout: time.Second})
+	tr := newTransport(1, testLinks(t, datadir.Member{ID: "b", Address: "b:1"}), fault.NewHealth(nil),
+		settings.RaftOptions{RPCTimeout: time.Second})
 	tr.health.Fail(errors.New("file \xff is damaged"))
 	service := &Service{Links: tr.Links, Find: func(ledger.GroupID) *Transport { return tr }}
-	resp := service.answer(t.Context(), &bookiepb.RaftRequest{Id: 1, Group: 1, ClusterId: "test", Body: &bookiepb.RaftRequest_TimeoutNow{TimeoutNow: &bookiepb.TimeoutNow{}}})
+	resp := service.answer(t.Context(), &bookiepb.RaftRequest{
+		Id: 1, Group: 1, ClusterId: "test", Body: &bookiepb.RaftRequest_TimeoutNow{TimeoutNow: &bookiepb.TimeoutNow{}},
+	})
 	here, there := net.Pipe()
 	defer here.Close()
 	defer there.Close()
@@ -256,7 +262,8 @@ func raftPeer(t *testing.T) datadir.Member {
 		}))
 	}
 	service := &Service{
-		Links: links, Find: func(id ledger.GroupID) *Transport { return groups[id] }, Opts: settings.RaftOptions{RPCTimeout: storagetest.Patience},
+		Links: links, Find: func(id ledger.GroupID) *Transport { return groups[id] },
+		Opts: settings.RaftOptions{RPCTimeout: storagetest.Patience},
 	}
 	lanes := peers.NewLanes(service.Exchange, slog.New(slog.DiscardHandler))
 	server := grpc.NewServer(append(bookiepb.ServerOptions(), grpc.Creds(lanes))...)

@@ -123,7 +123,9 @@ func HealLog(store raft.LogStore, snapshots raft.SnapshotStore, log *slog.Logger
 // Create implements raft.SnapshotStore.
 //
 //nolint:revive // the library's signature
-func (s *LockedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s *LockedSnapshots) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sink, err := s.SnapshotStore.Create(v, index, term, c, ci, t)
@@ -140,8 +142,8 @@ type lockedSink struct {
 	index uint64
 }
 
-// errSuperseded: a newer snapshot was installed while this one was written. Raft would take the late one for the newest, and as a leader
-// send snapshots to a lagging follower for ever.
+// errSuperseded: a newer snapshot was installed while this one was written. Raft would take the late one for the newest, and as a
+// leader send snapshots to a lagging follower for ever.
 var errSuperseded = errors.New("a newer snapshot was installed meanwhile")
 
 func (s *lockedSink) Close() error {

@@ -29,7 +29,9 @@ func (zeros) Read(p []byte) (int, error) {
 }
 
 func anInstall() *raft.InstallSnapshotRequest {
-	return &raft.InstallSnapshotRequest{LastLogIndex: 1, Term: 1, Configuration: raft.EncodeConfiguration(ConfigurationOf([]string{"a", "b"}))}
+	return &raft.InstallSnapshotRequest{
+		LastLogIndex: 1, Term: 1, Configuration: raft.EncodeConfiguration(ConfigurationOf([]string{"a", "b"})),
+	}
 }
 
 // raftOn serves the calls of Raft on a host of a network in memory.
@@ -138,7 +140,8 @@ func TestHealLog(t *testing.T) {
 	}
 }
 
-// A replica takes a snapshot and is sent a newer one meanwhile. The late one is not kept, neither of ledgers nor of the metadata: see errSuperseded.
+// A replica takes a snapshot and is sent a newer one meanwhile. The late one is not kept, neither of ledgers nor of the metadata:
+// see errSuperseded.
 func TestLateSnapshotIsNotKept(t *testing.T) {
 	files, err := raft.NewFileSnapshotStore(t.TempDir(), 2, io.Discard)
 	if err != nil {

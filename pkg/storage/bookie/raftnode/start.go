@@ -20,9 +20,9 @@ const (
 	headStart = 750 * time.Millisecond
 )
 
-// campaignAtStart spares a group whose replicas all start the wait for an election timeout. Until that timeout could fire, it asks
-// the voters for pre-votes, and campaigns when it has a majority. A voter that follows a leader gives none, so a replica that returns
-// to a working group disturbs nobody.
+// campaignAtStart spares a group whose replicas all start the wait for an election timeout. Until that timeout could fire, it
+// asks the voters for pre-votes, and campaigns when it has a majority. A voter that follows a leader gives none, so a replica
+// that returns to a working group disturbs nobody.
 func (n *Node) campaignAtStart(timeout time.Duration, preferred bool) {
 	if !preferred && n.ID != ledger.MetadataGroup && n.Raft.CurrentTerm() <= 1 {
 		return // the preferred replica of a new group may not have heard of it yet

@@ -93,8 +93,8 @@ func (s *GuardedStore) Set(key, val []byte) error {
 	return s.persist(func() error { return s.Store.Set(key, val) })
 }
 
-// SetUint64 implements raft.StableStore. It clears the candidate before it stores the term of a vote: after a crash between raft's
-// two writes, the previous candidate would get this term's vote whatever its log lacks.
+// SetUint64 implements raft.StableStore. It clears the candidate before it stores the term of a vote: after a crash between
+// raft's two writes, the previous candidate would get this term's vote whatever its log lacks.
 func (s *GuardedStore) SetUint64(key []byte, val uint64) error {
 	if string(key) == voteTermKey {
 		if err := s.Set([]byte(voteKey), []byte{}); err != nil {

@@ -74,12 +74,14 @@ func (s torn) Set(key, val []byte) error {
 	return s.InmemStore.Set(key, val)
 }
 
-// A replica ends in the middle of a vote. The candidate of the vote before does not get this one when it starts again, as it lacks
-// entries that this replica has: it would lead without them.
+// A replica ends in the middle of a vote. The candidate of the vote before does not get this one when it starts again, as it
+// lacks entries that this replica has: it would lead without them.
 func TestInterruptedVoteIsVoid(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := raft.NewInmemStore()
-		first := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(ConfigurationOf([]string{"a", "b", "c"}))}
+		first := &raft.Log{
+			Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(ConfigurationOf([]string{"a", "b", "c"})),
+		}
 		err := errors.Join(disk.StoreLogs(append([]*raft.Log{first}, storagetest.Logs(2, 9, 5)...)), disk.SetUint64([]byte(TermKey), 5),
 			disk.SetUint64([]byte(voteTermKey), 5), disk.Set([]byte(voteKey), []byte("b")))
 		if err != nil {
@@ -90,7 +92,9 @@ func TestInterruptedVoteIsVoid(t *testing.T) {
 			startSilent(t, n, Options{Store: &GuardedStore{Store: s, Health: n.Health, Stop: n.Stop}})
 			defer n.Close(t.Context())
 			header := storagetest.Header(candidate)
-			r, _ := n.Transport.Serve(t.Context(), &raft.RequestVoteRequest{RPCHeader: header, Term: 6, LastLogIndex: last, LastLogTerm: 5}, time.Minute)
+			r, _ := n.Transport.Serve(t.Context(), &raft.RequestVoteRequest{
+				RPCHeader: header, Term: 6, LastLogIndex: last, LastLogTerm: 5,
+			}, time.Minute)
 			vote, ok := r.(*raft.RequestVoteResponse) // or it has failed
 			return ok && vote.Granted
 		}
@@ -182,7 +186,8 @@ type busyStore struct {
 }
 
 func (s *busyStore) GetLog(index uint64, log *raft.Log) error {
-	if s.tries++; s.tries < 3 {
+	s.tries++
+	if s.tries < 3 {
 		return fmt.Errorf("open a segment: %w", vfs.ErrTooManyOpen)
 	}
 	*log = raft.Log{Index: index, Data: []byte("read")}
@@ -193,7 +198,10 @@ func TestDeadlineStore(t *testing.T) {
 	release := make(chan struct{})
 	defer close(release)
 	asked := 0
-	s := WithDeadline(&hangingStore{release: release}, 10*time.Millisecond, func() bool { asked++; return asked < 3 })
+	s := WithDeadline(&hangingStore{release: release}, 10*time.Millisecond, func() bool {
+		asked++
+		return asked < 3
+	})
 	if err := s.StoreLogs(nil); err == nil || asked != 3 || !strings.Contains(err.Error(), "journalWriteTimeoutSeconds") {
 		t.Errorf("after %d deadlines: %v", asked, err)
 	}
@@ -204,4 +212,7 @@ type hangingStore struct {
 	release chan struct{}
 }
 
-func (s *hangingStore) StoreLogs([]*raft.Log) error { <-s.release; return nil }
+func (s *hangingStore) StoreLogs([]*raft.Log) error {
+	<-s.release
+	return nil
+}

@@ -37,13 +37,14 @@ type Transport struct {
 	refusedVote     func(*raft.RequestVoteRequest) // may be nil
 	Lagging         *Lagging
 	absences        absences
-	follows         atomic.Pointer[func(id raft.ServerID, term uint64) bool] // whether this replica leads it in that term; may be nil
-	Followers       followers
-	fullDisk        *FullDiskFilter
-	CatchUpTo       atomic.Uint64 // first commit index heard from a leader, or 0
-	abstains        atomic.Bool
-	admits          func(peer string) bool       // filters callers and voters; nil admits all
-	OnJoin          func(committed uint64) error // called before CatchUpTo is set, and may refuse the call; may be nil
+	// whether this replica leads it in that term; may be nil
+	follows   atomic.Pointer[func(id raft.ServerID, term uint64) bool]
+	Followers followers
+	fullDisk  *FullDiskFilter
+	CatchUpTo atomic.Uint64 // first commit index heard from a leader, or 0
+	abstains  atomic.Bool
+	admits    func(peer string) bool       // filters callers and voters; nil admits all
+	OnJoin    func(committed uint64) error // called before CatchUpTo is set, and may refuse the call; may be nil
 }
 
 var _ raft.WithPreVote = (*Transport)(nil)
@@ -52,7 +53,8 @@ func newTransport(group ledger.GroupID, links *peers.Links, h *fault.Health, o s
 	return &Transport{
 		group: group, Self: links.Self.BookieID, Links: links, health: h,
 		timeout: o.RPCTimeout, snapshotTimeout: o.SnapshotTimeout,
-		inbox: make(chan raft.RPC), closed: make(chan struct{}), Lagging: &Lagging{}, absences: absences{by: map[raft.ServerID]absence{}},
+		inbox: make(chan raft.RPC), closed: make(chan struct{}), Lagging: &Lagging{},
+		absences:  absences{by: map[raft.ServerID]absence{}},
 		Followers: followers{by: map[raft.ServerID]lastAnswer{}}, progress: func() (uint64, uint64) { return 0, 0 },
 	}
 }
@@ -85,7 +87,9 @@ func (t *Transport) DecodePeer(b []byte) raft.ServerAddress { return raft.Server
 // A follower with a full disk refuses entries although its log matches. Raft would take that for a conflict, go back to its
 // snapshot and start over, a hundred times a second. So it gets the answer to a call without entries instead, and sends the same
 // entries again. That call is really made, because raft takes its answer as proof that it leads.
-func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *Transport) AppendEntries(
+	id raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	err := t.appendWhenDue(id, args, resp)
 	if !isHeartbeat(args) {
 		t.awaitFollowerAfterFailure(id, args.Term, err)
@@ -151,7 +155,8 @@ func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequ
 		return callError(id, m, err)
 	}
 	*resp = raft.AppendEntriesResponse{
-		RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), LastLog: r.GetLastLog(), Success: r.GetSuccess(), NoRetryBackoff: r.GetNoRetryBackoff(),
+		RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), LastLog: r.GetLastLog(), Success: r.GetSuccess(),
+		NoRetryBackoff: r.GetNoRetryBackoff(),
 	}
 	index := resp.LastLog // before this call
 	if n := len(args.Entries); n > 0 && resp.Success {
@@ -164,7 +169,9 @@ func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequ
 }
 
 // RequestVote implements raft.Transport.
-func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *Transport) RequestVote(
+	id raft.ServerID, _ raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	m, err := t.callVoter(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestVote{RequestVote: &bookiepb.RequestVote{
 		Header: headerToPB(args.RPCHeader), Term: args.Term, Candidate: args.Candidate, //nolint:staticcheck // still on the wire of the library
 		LastLogIndex: args.LastLogIndex, LastLogTerm: args.LastLogTerm, LeadershipTransfer: args.LeadershipTransfer,
@@ -173,15 +180,20 @@ func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *ra
 	if r == nil {
 		return callError(id, m, err)
 	}
-	*resp = raft.RequestVoteResponse{RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Peers: r.GetPeers(), Granted: r.GetGranted()}
+	*resp = raft.RequestVoteResponse{
+		RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Peers: r.GetPeers(), Granted: r.GetGranted(),
+	}
 	return nil
 }
 
 // RequestPreVote implements raft.WithPreVote. Without it the library silently turns pre-votes off.
-func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	m, err := t.callVoter(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestPreVote{RequestPreVote: &bookiepb.RequestPreVote{
-		Header: headerToPB(args.RPCHeader), Term: args.Term, LastLogIndex: args.LastLogIndex, LastLogTerm: args.LastLogTerm,
-	}}})
+func (t *Transport) RequestPreVote(
+	id raft.ServerID, _ raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
+	m, err := t.callVoter(id,
+		&bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestPreVote{RequestPreVote: &bookiepb.RequestPreVote{
+			Header: headerToPB(args.RPCHeader), Term: args.Term, LastLogIndex: args.LastLogIndex, LastLogTerm: args.LastLogTerm,
+		}}})
 	r := m.GetRequestPreVote()
 	if r == nil {
 		return callError(id, m, err)
@@ -191,7 +203,9 @@ func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args 
 }
 
 // TimeoutNow implements raft.Transport.
-func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+func (t *Transport) TimeoutNow(
+	id raft.ServerID, _ raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
+) error {
 	m, err := t.call(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_TimeoutNow{
 		TimeoutNow: &bookiepb.TimeoutNow{Header: headerToPB(args.RPCHeader)},
 	}})
@@ -237,8 +251,8 @@ func (t *Transport) InstallSnapshot(
 	return nil
 }
 
-// answerStaleSnapshot acknowledges a stale snapshot, to which raft would roll back although the log after it is compacted. It returns
-// nil if raft should handle the call, as from a leader of an older term, which must learn the new one.
+// answerStaleSnapshot acknowledges a stale snapshot, to which raft would roll back although the log after it is compacted. It
+// returns nil if raft should handle the call, as from a leader of an older term, which must learn the new one.
 func (t *Transport) answerStaleSnapshot(req *raft.InstallSnapshotRequest) (*raft.InstallSnapshotResponse, error) {
 	term, applied := t.progress()
 	switch {

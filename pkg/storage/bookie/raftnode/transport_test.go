@@ -25,10 +25,15 @@ func TestCallsThatRaftWouldNotSurvive(t *testing.T) {
 		store := raft.NewInmemStore()
 		n := startSilent(t, newSilent(), Options{Store: store})
 		defer n.Close(t.Context())
-		service := &Service{Links: n.Transport.Links, Find: func(ledger.GroupID) *Transport { return n.Transport }, Opts: settings.RaftOptions{RPCTimeout: time.Second}}
+		service := &Service{
+			Links: n.Transport.Links, Find: func(ledger.GroupID) *Transport { return n.Transport },
+			Opts: settings.RaftOptions{RPCTimeout: time.Second},
+		}
 		call := func(prev uint64, entries ...*raft.Log) *bookiepb.RaftResponse {
 			header := storagetest.Header("b")
-			a := AppendToPB(&raft.AppendEntriesRequest{RPCHeader: header, Term: 1, PrevLogEntry: prev, PrevLogTerm: min(prev, 1), Entries: entries})
+			a := AppendToPB(&raft.AppendEntriesRequest{
+				RPCHeader: header, Term: 1, PrevLogEntry: prev, PrevLogTerm: min(prev, 1), Entries: entries,
+			})
 			return service.answer(t.Context(), &bookiepb.RaftRequest{
 				Id: 1, Group: 1, ClusterId: "test", Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: a},
 			})
@@ -102,7 +107,9 @@ func TestHeartbeatWaitsForTheLog(t *testing.T) {
 		call := func(term uint64, entries ...*raft.Log) <-chan error {
 			done := make(chan error, 1)
 			go func() {
-				_, err := n.Transport.Serve(t.Context(), &raft.AppendEntriesRequest{RPCHeader: header, Term: term, Entries: entries}, time.Minute)
+				_, err := n.Transport.Serve(t.Context(), &raft.AppendEntriesRequest{
+					RPCHeader: header, Term: term, Entries: entries,
+				}, time.Minute)
 				done <- err
 			}()
 			return done
@@ -129,8 +136,11 @@ func newSilent() *Node {
 // tryStart starts a node that never stands for election.
 func tryStart(t *testing.T, n *Node, o Options) error {
 	o.ID, o.Timeout = 1, NeverCampaign
-	o.FSM, o.Snapshots = cmp.Or[raft.FSM](o.FSM, &raft.MockFSM{}), cmp.Or[raft.SnapshotStore](o.Snapshots, raft.NewInmemSnapshotStore())
-	return n.Start(testLinks(t, datadir.Member{}), settings.RaftOptions{PreferredTimeout: time.Second, RPCTimeout: time.Second, MaxAppendEntries: 1}, o)
+	o.FSM, o.Snapshots = cmp.Or[raft.FSM](o.FSM, &raft.MockFSM{}), cmp.Or[raft.SnapshotStore](o.Snapshots,
+		raft.NewInmemSnapshotStore())
+	return n.Start(testLinks(t, datadir.Member{}), settings.RaftOptions{
+		PreferredTimeout: time.Second, RPCTimeout: time.Second, MaxAppendEntries: 1,
+	}, o)
 }
 
 func startSilent(t *testing.T, n *Node, o Options) *Node {
@@ -189,7 +199,8 @@ func TestStripApplied(t *testing.T) {
 					t.Errorf("ends at %d, want %d", end, last)
 				}
 			}
-			if req.PrevLogEntry != c.wantPrev || req.PrevLogTerm != c.wantPrev%7 || first != c.wantFirst || req.LeaderCommitIndex != c.wantCommit {
+			if req.PrevLogEntry != c.wantPrev || req.PrevLogTerm != c.wantPrev%7 || first != c.wantFirst ||
+				req.LeaderCommitIndex != c.wantCommit {
 				t.Errorf("continues %d of term %d from %d on, commit %d", req.PrevLogEntry, req.PrevLogTerm, first, req.LeaderCommitIndex)
 			}
 		})

@@ -83,7 +83,8 @@ func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out sweepResult,
 			unknown = errors.Join(unknown, err)
 			continue
 		}
-		if share[n] = float64(live[n]) / float64(size); share[n] < s.LiveRatio {
+		share[n] = float64(live[n]) / float64(size)
+		if share[n] < s.LiveRatio {
 			sparse = append(sparse, n)
 		}
 	}
@@ -106,7 +107,8 @@ func (s *Sweeper) free(ctx context.Context, segment uint64, live bool, holders [
 			return err
 		}
 		copied, err := s.copy(ctx, &holders[i], moves, prunes)
-		if out.Copied += copied; err != nil {
+		out.Copied += copied
+		if err != nil {
 			return err
 		}
 	}
@@ -215,7 +217,8 @@ func (s *Sweeper) copy(ctx context.Context, h *Holder, moves []journal.RecordInf
 			return total, err
 		}
 		moves = moves[n:]
-		if total += size; s.pace(ctx, size) != nil {
+		total += size
+		if s.pace(ctx, size) != nil {
 			return total, ctx.Err()
 		}
 	}
@@ -236,7 +239,8 @@ func (s *Sweeper) copy(ctx context.Context, h *Holder, moves []journal.RecordInf
 		if err := h.Group.Keep(list); err != nil {
 			return total, err
 		}
-		if total += size; s.pace(ctx, size) != nil {
+		total += size
+		if s.pace(ctx, size) != nil {
 			return total, ctx.Err()
 		}
 	}

@@ -150,7 +150,8 @@ func TestReclaimOnAFullDisk(t *testing.T) {
 func TestReclaimBesideAnUnreadableIndex(t *testing.T) {
 	mem := simdisk.NewMem()
 	j := storagetest.OpenSmallJournal(t, mem)
-	whole, bad := stored(t, j.Group(1), storagetest.Interleaved(2, 4, 60, 400)), stored(t, j.Group(2), storagetest.Interleaved(2, 4, 60, 400))
+	whole, bad := stored(t, j.Group(1), storagetest.Interleaved(2, 4, 60, 400)), stored(t, j.Group(2),
+		storagetest.Interleaved(2, 4, 60, 400))
 	for id := range whole.View().Machine.Ledgers() {
 		c := ledger.Command{Op: ledger.OpDelete, Ledger: id}
 		whole.Apply(&raft.Log{Index: whole.Applied() + 1, Type: raft.LogCommand, Data: c.AppendTo(nil)})
@@ -170,7 +171,9 @@ func TestReclaimBesideAnUnreadableIndex(t *testing.T) {
 		s.Index = &runindex.Index{Tail: s.Index.Tail, Layers: []*runindex.Layer{damaged}}
 		return s
 	}
-	done, err := testSpace(j, mem).Sweep(t.Context(), []Holder{{Group: j.Group(1), View: whole.View}, {Group: j.Group(2), View: unreadable}})
+	done, err := testSpace(j, mem).Sweep(t.Context(), []Holder{
+		{Group: j.Group(1), View: whole.View}, {Group: j.Group(2), View: unreadable},
+	})
 	if !errors.Is(err, fault.ErrDamaged) || done.Segments == 0 {
 		t.Errorf("%+v, %v", done, err)
 	}

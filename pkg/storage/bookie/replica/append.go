@@ -252,7 +252,8 @@ func (a *appendStream) gather() (resp *bookiepb.AppendResponse, last, done bool)
 		a.fifo = a.fifo[1:]
 		<-a.room
 		var ends bool
-		if resp.Results, ends = p.appendTo(resp.Results, a.group); ends {
+		resp.Results, ends = p.appendTo(resp.Results, a.group)
+		if ends {
 			return resp, true, true
 		}
 	}

@@ -136,7 +136,8 @@ func (g *Replica) checkMajority(own stateDigest, others []stateDigest, voters in
 		}
 		ids := groupstate.Differing(own.sums, o.sums)
 		g.deps.Metrics.Differences.Add(len(ids))
-		g.Log.Error("two replicas of a group have come to different states from the same log", "group", g.ID, "index", own.index, "other", o.bookie,
+		g.Log.Error("two replicas of a group have come to different states from the same log", "group", g.ID, "index",
+			own.index, "other", o.bookie,
 			"replicas", seen, "agree", support[own.digest], "agreeOther", support[o.digest], "voters", voters,
 			"ledgers", len(ids), "first", ids[:min(len(ids), compareNamed)])
 	}
@@ -150,7 +151,8 @@ func (g *Replica) checkMajority(own stateDigest, others []stateDigest, voters in
 		return nil
 	}
 	if len(support) > 1 {
-		g.Log.Error("no majority of the replicas agrees on a state of the group, so none of them is repaired", "group", g.ID, "index", own.index)
+		g.Log.Error("no majority of the replicas agrees on a state of the group, so none of them is repaired", "group",
+			g.ID, "index", own.index)
 		return nil
 	}
 	return fmt.Errorf("only %d of %d voters were seen at index %d", seen, voters, own.index)

@@ -34,7 +34,9 @@ func (s *PeerService) Compare(req *bookiepb.CompareRequest, stream grpc.ServerSt
 	if !g.Health.OK() {
 		return status.Error(codes.Unavailable, fault.ErrStopped.Error())
 	}
-	if err := stream.Send(&bookiepb.CompareResponse{Index: own.index, There: own.err == nil, Digest: own.digest}); err != nil || own.err != nil {
+	if err := stream.Send(&bookiepb.CompareResponse{
+		Index: own.index, There: own.err == nil, Digest: own.digest,
+	}); err != nil || own.err != nil {
 		return err
 	}
 	for page := range slices.Chunk(own.sums, comparePage) {
@@ -95,9 +97,10 @@ func (s *PeerService) Snapshot(req *bookiepb.SnapshotRequest, stream grpc.Server
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	defer func() { _ = state.Close() }() // it was only read
-	chunk := &bookiepb.SnapshotChunk{Group: req.GetGroup(), ClusterId: s.Links.Self.ClusterID, Head: raftnode.SnapshotHeadToPB(&raft.InstallSnapshotRequest{
-		SnapshotVersion: meta.Version, LastLogIndex: meta.Index, LastLogTerm: meta.Term, Size: meta.Size,
-		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
-	})}
+	chunk := &bookiepb.SnapshotChunk{Group: req.GetGroup(), ClusterId: s.Links.Self.ClusterID,
+		Head: raftnode.SnapshotHeadToPB(&raft.InstallSnapshotRequest{
+			SnapshotVersion: meta.Version, LastLogIndex: meta.Index, LastLogTerm: meta.Term, Size: meta.Size,
+			Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
+		})}
 	return peers.SendChunks(chunk, state, stream.Send)
 }

@@ -211,7 +211,8 @@ func (p *proposer) take() *proposal {
 		n++
 	}
 	pr := &proposal{parts: p.queue[:n:n], size: size, began: time.Now(), answer: make(chan applied, 1)}
-	if p.queue = p.queue[n:]; len(p.queue) == 0 {
+	p.queue = p.queue[n:]
+	if len(p.queue) == 0 {
 		p.queue = nil
 	}
 	p.unanswered += n

@@ -36,7 +36,10 @@ type fakeFuture struct {
 	resp     any
 }
 
-func (f *fakeFuture) Error() error  { <-f.answered; return f.err }
+func (f *fakeFuture) Error() error {
+	<-f.answered
+	return f.err
+}
 func (f *fakeFuture) Response() any { return f.resp }
 func (f *fakeFuture) Index() uint64 { return 0 }
 func (f *fakeFuture) answer(n int, err error) {
@@ -76,7 +79,9 @@ func (r *fakeRaft) seen() []string {
 
 func startProposer(t *testing.T, change func(*settings.Options)) (*proposer, *fakeRaft, func(string) *outcomeLog) {
 	t.Helper()
-	o := &settings.Options{MaxProposalBytes: 10, MaxInFlight: 2, MaxQueueBytes: 20, QueueTimeout: time.Second, ApplyTimeout: 10 * time.Second}
+	o := &settings.Options{
+		MaxProposalBytes: 10, MaxInFlight: 2, MaxQueueBytes: 20, QueueTimeout: time.Second, ApplyTimeout: 10 * time.Second,
+	}
 	if change != nil {
 		change(o)
 	}
@@ -116,8 +121,9 @@ func (l *outcomeLog) order() []string {
 	return slices.Clone(l.lines)
 }
 
-// Brokers give up streams that were not answered in time, and send all of it again. What the old streams have left in the queue is not
-// proposed, and takes no room from the new ones: an overloaded disk would be busy with it for ever, and no append be answered.
+// Brokers give up streams that were not answered in time, and send all of it again. What the old streams have left in the queue
+// is not proposed, and takes no room from the new ones: an overloaded disk would be busy with it for ever, and no append be
+// answered.
 func TestProposerDropsWhatNobodyWaitsFor(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p, r, submit := startProposer(t, nil)
@@ -128,7 +134,9 @@ func TestProposerDropsWhatNobodyWaitsFor(t *testing.T) {
 		}
 		stream, giveUp := context.WithCancel(t.Context())
 		for _, data := range []string{"cccccccccc", "dddddddddd"} { // and these the queue
-			old := &submission{data: []byte(data), count: 1, gone: stream.Done(), done: func([]ledger.Result, error) { t.Error(data, "is answered") }}
+			old := &submission{
+				data: []byte(data), count: 1, gone: stream.Done(), done: func([]ledger.Result, error) { t.Error(data, "is answered") },
+			}
 			if err := p.submit(stream, old); err != nil {
 				t.Fatal(err)
 			}
@@ -148,8 +156,8 @@ func TestProposerDropsWhatNobodyWaitsFor(t *testing.T) {
 	})
 }
 
-// A create, a fence or a close is not held up by the appends that wait, however many they are: who asked for it gives up long before
-// all of them are written.
+// A create, a fence or a close is not held up by the appends that wait, however many they are: who asked for it gives up long
+// before all of them are written.
 func TestProposerTakesUrgentOnesFirst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p, r, submit := startProposer(t, nil)
@@ -178,8 +186,8 @@ func TestProposerTakesUrgentOnesFirst(t *testing.T) {
 	})
 }
 
-// Who gets no answer to a create deletes the ledger again. Both may still wait when the disk goes on: the create goes first, or its
-// ledger would stay for ever, and nobody know of it.
+// Who gets no answer to a create deletes the ledger again. Both may still wait when the disk goes on: the create goes first, or
+// its ledger would stay for ever, and nobody know of it.
 func TestProposerKeepsTheOrderOfUrgentOnes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p, r, submit := startProposer(t, nil)
@@ -459,8 +467,12 @@ func TestSplit(t *testing.T) {
 	for name, b := range map[string][]byte{
 		"too large": cmd(9000),
 		"cut":       cmd(100)[:60],
-		"bad crc":   func() []byte { b := cmd(100); b[len(b)-1]++; return b }(),
-		"garbage":   []byte("GET / HTTP/1.1 and so on for a while"),
+		"bad crc": func() []byte {
+			b := cmd(100)
+			b[len(b)-1]++
+			return b
+		}(),
+		"garbage": []byte("GET / HTTP/1.1 and so on for a while"),
 	} {
 		if _, err := split(b, o); !errors.Is(err, ledger.ErrBadCommand) {
 			t.Errorf("%s: %v", name, err)

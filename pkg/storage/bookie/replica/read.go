@@ -25,7 +25,8 @@ const (
 	bulkEntries, bulkBytes = 32, 256 << 10
 )
 
-// errNoRoom ends a read before a run of large entries, which it would fetch from the disk only to find that they exceed its limit.
+// errNoRoom ends a read before a run of large entries, which it would fetch from the disk only to find that they exceed its
+// limit.
 var errNoRoom = errors.New("the next entries are larger than the rest of the limit")
 
 type reading struct {
@@ -133,7 +134,8 @@ func (r *reading) find(ctx context.Context) (body []byte, limit ledger.EntryID, 
 		return nil, 0, errNoRoom
 	}
 	if r.group.Backfiller.Verifier.Quarantine.Contains(r.id) {
-		return nil, 0, fmt.Errorf("%w: the entries of ledger %d are quarantined until their checksum is verified", ledger.ErrUnreadable, r.id)
+		return nil, 0, fmt.Errorf("%w: the entries of ledger %d are quarantined until their checksum is verified",
+			ledger.ErrUnreadable, r.id)
 	}
 	if body, err = r.body(run); err != nil {
 		if errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrNotFound) && r.group.wronglyPruned(r.id, run) {

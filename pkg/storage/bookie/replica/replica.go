@@ -86,7 +86,8 @@ func openReplica(d Deps, info metadata.GroupInfo, failed func(ledger.GroupID, er
 	g.Store = grouplog.NewStore(jg, d.Opts.RecentBytes, snaps, g.FSM.Logged)
 	g.Store.Clearing = func() func(bool) { return g.Backfiller.Replacing() }
 	g.Backfiller = mend.NewBackfiller(mend.Deps{
-		Replica: g, ID: info.ID, Node: &g.Node, Store: g.Store, FSM: g.FSM, Opts: d.Opts, Metrics: d.Metrics, Reserve: d.Reserve, Log: d.Log,
+		Replica: g, ID: info.ID, Node: &g.Node, Store: g.Store, FSM: g.FSM, Opts: d.Opts, Metrics: d.Metrics,
+		Reserve: d.Reserve, Log: d.Log,
 	})
 	g.Backfiller.Verifier.LoadQuarantine()
 	g.FSM.Replacing, g.FSM.Complete, g.FSM.Files = g.Backfiller.Replacing, g.Backfiller.Trusted, snaps
@@ -174,7 +175,8 @@ func (g *Replica) Info() *metadata.GroupInfo { return g.record.Load() }
 
 // Describe adds to a status what only ledger groups have.
 func (g *Replica) Describe(st *bookiepb.GroupStatus) {
-	st.Filling, st.Missing = !g.Backfiller.Complete() || g.Transport.Abstains() || g.Backfiller.AwaitsLost(), uint64(g.Backfiller.Missing())
+	st.Filling, st.Missing = !g.Backfiller.Complete() || g.Transport.Abstains() ||
+		g.Backfiller.AwaitsLost(), uint64(g.Backfiller.Missing())
 	st.Unreadable, st.Bytes = g.Backfiller.Unreadable(), g.FSM.EntryBytes()
 	record := g.Info()
 	st.Applied, st.Ledgers, st.Replicas, st.Former = g.FSM.Applied(), uint64(g.FSM.Ledgers()), record.Replicas, record.Former

@@ -21,14 +21,16 @@ import (
 
 // Set holds the replicas of this bookie. It follows the records below /groups/ and opens the groups that name this bookie.
 type Set struct {
-	deps             Deps
-	self             string
-	fail             func(error)                                                            // ends the whole bookie
-	Opened           func(*Replica)                                                         // called for each replica that starts
-	Ask              func(ctx context.Context, id string) (*bookiepb.StatusResponse, error) // another bookie's status
-	Ctx              context.Context                                                        // of recoveries
-	Confirm          func(ledger.GroupID) error                                             // returns nil if the current record does not name this bookie
-	FirstUnusedGroup ledger.GroupID                                                         // groups from this id on are newer than the journal's damage; 0: unknown
+	deps   Deps
+	self   string
+	fail   func(error)                                                            // ends the whole bookie
+	Opened func(*Replica)                                                         // called for each replica that starts
+	Ask    func(ctx context.Context, id string) (*bookiepb.StatusResponse, error) // another bookie's status
+	Ctx    context.Context                                                        // of recoveries
+	// returns nil if the current record does not name this bookie
+	Confirm func(ledger.GroupID) error
+	// groups from this id on are newer than the journal's damage; 0: unknown
+	FirstUnusedGroup ledger.GroupID
 
 	records chan []metadata.GroupInfo // holds the latest records
 	removed chan struct{}             // signals that a replica was removed
@@ -156,7 +158,8 @@ func (set *Set) Ready(mayBeEmpty bool) bool {
 func (set *Set) Drain(ctx context.Context) {
 	set.inParallel(func(g *Replica) {
 		g.Proposer.refuse()
-		_ = lifetime.While(ctx, 5*time.Millisecond, func() bool { return g.Leads() && g.Proposer.Pending() > 0 }) // close answers the rest
+		// close answers the rest
+		_ = lifetime.While(ctx, 5*time.Millisecond, func() bool { return g.Leads() && g.Proposer.Pending() > 0 })
 		g.Transfer(ctx)
 	})
 }
@@ -185,7 +188,8 @@ func (set *Set) Wait(ctx context.Context) { lifetime.WaitBy(ctx, set.wg.Wait) }
 func (set *Set) Sample(now time.Time) error {
 	for _, g := range set.All() {
 		if g.stall.sample(now, g.Busy(), g.FSM.Applies()) > g.opts.StallTimeout {
-			return fmt.Errorf("%w: group %d for %s; journalWriteTimeoutSeconds can allow more", fault.ErrStalled, g.ID, g.opts.StallTimeout)
+			return fmt.Errorf("%w: group %d for %s; journalWriteTimeoutSeconds can allow more", fault.ErrStalled,
+				g.ID, g.opts.StallTimeout)
 		}
 		g.rate.sample(now, g.Proposer.proposed.Load())
 	}
@@ -256,7 +260,8 @@ func (set *Set) Remove(id ledger.GroupID) bool {
 			return false
 		}
 	}
-	err := groupstate.RemoveSnapshots(set.deps.Opts.FS, groupstate.SnapshotDir(set.deps.Opts.DataDir, id)) // first: a log without its snapshots is noticed after a crash
+	// first: a log without its snapshots is noticed after a crash
+	err := groupstate.RemoveSnapshots(set.deps.Opts.FS, groupstate.SnapshotDir(set.deps.Opts.DataDir, id))
 	if err == nil {
 		err = set.deps.Journal.Group(uint32(id)).Reset(0)
 	}

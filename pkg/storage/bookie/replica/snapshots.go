@@ -142,7 +142,8 @@ func (g *Replica) freshSnapshot(ctx context.Context, least uint64) (*raft.Snapsh
 	return g.Snapshots.Open(newest.ID)
 }
 
-// TakeSnapshots snapshots the replicas that are due, until ctx ends. It replaces raft's trigger, which counts entries instead of bytes.
+// TakeSnapshots snapshots the replicas that are due, until ctx ends. It replaces raft's trigger, which counts entries instead of
+// bytes.
 func (set *Set) TakeSnapshots(ctx context.Context) {
 	for lifetime.Pause(ctx, time.Second) == nil {
 		for _, g := range set.All() {

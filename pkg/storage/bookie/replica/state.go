@@ -217,11 +217,13 @@ func (set *Set) recover(ctx context.Context, id ledger.GroupID, from replicaStat
 	return set.open(id)
 }
 
-// rebuild repairs a damaged replica and reports whether to open it. It gives up no data before another leader has sent a snapshot.
+// rebuild repairs a damaged replica and reports whether to open it. It gives up no data before another leader has sent a
+// snapshot.
 func (set *Set) rebuild(ctx context.Context, id ledger.GroupID) bool {
 	cause := set.Cause(id)
 	r := &mend.Rebuild{
-		Opts: set.deps.Opts, Group: set.deps.Journal.Group(uint32(id)), Links: set.deps.Links, Metrics: set.deps.Metrics, Log: set.deps.Log,
+		Opts: set.deps.Opts, Group: set.deps.Journal.Group(uint32(id)), Links: set.deps.Links,
+		Metrics: set.deps.Metrics, Log: set.deps.Log,
 		Info: *set.peek(id).record, StatusOf: set.Ask, FirstUnusedGroup: set.FirstUnusedGroup,
 		Members:  func() []string { return set.peek(id).record.Members() },
 		Diverged: errors.Is(cause, fault.ErrStateDiffers), ReadFailed: errors.Is(cause, vfs.ErrUnreadable),
@@ -238,5 +240,6 @@ func (set *Set) rebuild(ctx context.Context, id ledger.GroupID) bool {
 		return err == nil && wanted
 	}
 	set.deps.Log.Error("a damaged replica cannot be repaired", "group", id, "error", err)
-	return errors.Is(errors.Join(err, cause), vfs.ErrUnreadable) && lifetime.Pause(ctx, readErrorRetry) == nil // the read error may be transient
+	// the read error may be transient
+	return errors.Is(errors.Join(err, cause), vfs.ErrUnreadable) && lifetime.Pause(ctx, readErrorRetry) == nil
 }

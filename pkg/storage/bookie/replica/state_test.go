@@ -19,11 +19,13 @@ import (
 	"geminga/pkg/testkit/storagetest"
 )
 
-// A replica that is being mended, or starts again without what was never committed, is not open, and its group can do without no other.
-// Nobody waits for one that nobody can mend, or that waits for room; but for one that is opened as soon as its log can be read.
+// A replica that is being mended, or starts again without what was never committed, is not open, and its group can do without no
+// other. Nobody waits for one that nobody can mend, or that waits for room; but for one that is opened as soon as its log can be
+// read.
 func TestNotReadyDuringRecovery(t *testing.T) {
 	for err, ready := range map[error]bool{
-		fault.ErrDamaged: false, fault.ErrLogDiverged: false, errors.Join(fault.ErrNoOtherReplica, fault.ErrDamaged): true, journal.ErrNoSpace: true,
+		fault.ErrDamaged: false, fault.ErrLogDiverged: false, errors.Join(fault.ErrNoOtherReplica, fault.ErrDamaged): true,
+		journal.ErrNoSpace:      true,
 		fault.ErrLogUnavailable: false, vfs.ErrTooManyOpen: false, errors.Join(journal.ErrNoSpace, vfs.ErrTooManyOpen): false,
 	} {
 		set := NewSet(Deps{Log: slog.New(slog.DiscardHandler)}, "a", nil)
@@ -67,7 +69,8 @@ func soloSet(t *testing.T) *Set {
 	links := peers.NewLinks(datadir.Identity{BookieID: "a"}, peers.NewAddressBook(nil), nil, o.Logger)
 	t.Cleanup(links.Close)
 	set := NewSet(Deps{
-		Opts: o, Journal: storagetest.OpenJournal(t, o.FS), Links: links, Metrics: m, Log: o.Logger, ReadOnly: &datadir.ReadOnly{}, Reserve: &datadir.Reserve{},
+		Opts: o, Journal: storagetest.OpenJournal(t, o.FS), Links: links, Metrics: m, Log: o.Logger, ReadOnly: &datadir.ReadOnly{},
+		Reserve: &datadir.Reserve{},
 	}, "a", func(err error) { t.Error(err) })
 	set.Ctx, set.Opened = t.Context(), func(*Replica) {}
 	set.Ensure(metadata.GroupInfo{ID: 1, Replicas: []string{"a"}})

@@ -24,7 +24,8 @@ func (a *appendStream) startSpans(pieces []*piece, contexts []byte) {
 	group := trace.WithAttributes(attribute.Int64("geminga.group", int64(a.group.ID)))
 	for command, parent := range tracing.Contexts(contexts) {
 		for _, p := range pieces {
-			if command -= p.sub.count; command < 0 {
+			command -= p.sub.count
+			if command < 0 {
 				p.sub.spans = append(p.sub.spans, t.Child(parent, name, rpc, group, trace.WithSpanKind(trace.SpanKindServer)))
 				break
 			}

@@ -231,7 +231,8 @@ func (l *Layer) Chunks(damaged func(error)) func() ([]byte, error) {
 	var buf []byte
 	number := -1
 	return func() (_ []byte, err error) {
-		switch number++; {
+		number++
+		switch {
 		case number > len(l.dir):
 			return nil, io.EOF
 		case number == len(l.dir): // directory and footer

@@ -35,7 +35,8 @@ func TestLayerOfManyBlocks(t *testing.T) {
 	if len(l.dir) < 50 || l.Runs != uint64(runs) {
 		t.Fatalf("%d blocks, %d runs of %d", len(l.dir), l.Runs, runs)
 	}
-	t.Logf("%.1f bytes for each run, %.2f of them in memory", float64(b.Len())/float64(runs), float64(len(l.dir)*layerRef)/float64(runs))
+	t.Logf("%.1f bytes for each run, %.2f of them in memory", float64(b.Len())/float64(runs),
+		float64(len(l.dir)*layerRef)/float64(runs))
 	for id := range ledger.ID(600) {
 		for _, r := range tail[id] {
 			for _, e := range []ledger.EntryID{r.First, r.End()} {
@@ -59,7 +60,9 @@ func TestBlocksAreSalvaged(t *testing.T) {
 	tail := map[ledger.ID][]Run{}
 	for id := range ledger.ID(100) {
 		for e := range ledger.EntryID(100) {
-			tail[id] = append(tail[id], Run{First: 3 * e, Count: 3, Offset: uint32(e) * 7, Length: 100, Index: uint64(id)*1000 + uint64(e)})
+			tail[id] = append(tail[id], Run{
+				First: 3 * e, Count: 3, Offset: uint32(e) * 7, Length: 100, Index: uint64(id)*1000 + uint64(e),
+			})
 		}
 	}
 	b := encodeLayer(t, tail)

@@ -43,7 +43,8 @@ func (c *cursor) next() {
 		default:
 			c.buf, c.err = c.layer.ReadBlock(c.block, c.buf)
 		}
-		if c.done = c.done || c.err != nil; c.done {
+		c.done = c.done || c.err != nil
+		if c.done {
 			return
 		}
 		c.dec = blockDecoder{b: c.buf}
@@ -64,8 +65,12 @@ func (c *cursor) nextOfTail() {
 }
 
 // Merge visits the live runs of layers, oldest first, and a tail, by ledger and first entry. A newer source hides the older ones
-// from its first entry of a ledger on. last returns a ledger's end, or false if it is deleted. damaged is told of unreadable layers.
-func Merge(layers []*Layer, tail map[ledger.ID][]Run, last func(ledger.ID) (ledger.EntryID, bool), visit func(ledger.ID, Run) error, damaged func(error)) (err error) {
+// from its first entry of a ledger on. last returns a ledger's end, or false if it is deleted. damaged is told of unreadable
+// layers.
+func Merge(
+	layers []*Layer, tail map[ledger.ID][]Run, last func(ledger.ID) (ledger.EntryID, bool), visit func(ledger.ID,
+		Run) error, damaged func(error),
+) (err error) {
 	var sources []*cursor
 	for _, l := range layers {
 		sources = append(sources, &cursor{layer: l})

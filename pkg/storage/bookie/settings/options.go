@@ -56,11 +56,12 @@ type Options struct {
 	RecentBytes      int           // newest entries of a group's log kept in memory; default 4 MiB
 	QueueTimeout     time.Duration // how long a stream waits for room in the queue before it is told OVERLOADED; default 1 s
 	ApplyTimeout     time.Duration // after which a proposal's outcome is unknown; default 10 s
-	StallTimeout     time.Duration // a busy leader that applies nothing for this long fails; default 30 s, or twice Journal.WriteTimeout
-	WatchBuffer      int           // events a watcher may be behind; default 8192
-	MinFreeSpace     uint64        // the bookie turns read-only below this; default 256 MiB
-	MinFreeSpaceLwm  uint64        // and writable again from this on; default 1.5 × MinFreeSpace
-	Reserve          int64         // size of datadir.Reserve; default 16 MiB plus a journal segment, negative: none
+	// a busy leader that applies nothing for this long fails; default 30 s, or twice Journal.WriteTimeout
+	StallTimeout    time.Duration
+	WatchBuffer     int    // events a watcher may be behind; default 8192
+	MinFreeSpace    uint64 // the bookie turns read-only below this; default 256 MiB
+	MinFreeSpaceLwm uint64 // and writable again from this on; default 1.5 × MinFreeSpace
+	Reserve         int64  // size of datadir.Reserve; default 16 MiB plus a journal segment, negative: none
 
 	SnapshotLogBytes int64 // least growth of a group's log between snapshots; default 64 MiB
 	TrailingLogBytes int64 // log kept after a snapshot, for lagging followers; default 64 MiB, negative: none
@@ -101,7 +102,8 @@ type RaftOptions struct {
 	PreferredTimeout time.Duration // heartbeat and election timeout of a group's preferred replica; default 1.5 s
 	FollowerTimeout  time.Duration // of its other replicas; default 3 s
 	MetadataTimeout  time.Duration // of the metadata group; default 2 s
-	RefusedAfter     time.Duration // a leader whose port refuses connections for this long counts as dead; default 200 ms, negative: never
+	// a leader whose port refuses connections for this long counts as dead; default 200 ms, negative: never
+	RefusedAfter     time.Duration
 	Turn             time.Duration // delay between the candidacies of its followers; default 400 ms
 	RPCTimeout       time.Duration // of one call between replicas; default 5 s
 	SnapshotTimeout  time.Duration // of sending one snapshot; default 10 min
@@ -173,7 +175,8 @@ func (o *Options) Validate() error {
 	bad(o.LedgerGroupsPerBookie < 0, "LedgerGroupsPerBookie %d is negative", o.LedgerGroupsPerBookie)
 	bad(o.ReplicationFactor < 1 || o.ReplicationFactor > 7, "ReplicationFactor %d is not in 1…7", o.ReplicationFactor)
 	bad(o.ProbeInterval < 0, "ProbeInterval %s is negative", o.ProbeInterval)
-	bad(o.ReplaceAfter > 0 && o.ReplaceAfter < 3*o.ProbeInterval, "ReplaceAfter %s is below three ProbeIntervals of %s", o.ReplaceAfter, o.ProbeInterval)
+	bad(o.ReplaceAfter > 0 && o.ReplaceAfter < 3*o.ProbeInterval, "ReplaceAfter %s is below three ProbeIntervals of %s",
+		o.ReplaceAfter, o.ProbeInterval)
 	bad(o.ReclaimBytesPerSecond < 0, "ReclaimBytesPerSecond %d is negative", o.ReclaimBytesPerSecond)
 	bad(o.BackfillBytesPerSecond < 0, "BackfillBytesPerSecond %d is negative", o.BackfillBytesPerSecond)
 	bad(o.MinFreeSpaceLwm < o.MinFreeSpace, "MinFreeSpaceLwm %d is below MinFreeSpace %d", o.MinFreeSpaceLwm, o.MinFreeSpace)
