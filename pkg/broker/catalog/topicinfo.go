@@ -107,8 +107,8 @@ func (c *Catalog) CreatePartitionsWith(ctx context.Context, name naming.TopicNam
 }
 
 // ErrOffsetsInUse says that a single partition cannot be deleted.
-var ErrOffsetsInUse = errors.New(
-	"Kafka's clients have used this partition, and its offsets must not begin again: truncate it, or delete the whole topic") //nolint:staticcheck // a name
+var ErrOffsetsInUse = errors.New( //nolint:staticcheck // a name
+	"Kafka's clients have used this partition, and its offsets must not begin again: truncate it, or delete the whole topic")
 
 // CheckPartitionMayGo returns ErrOffsetsInUse for a partition that would come back under the same topic id and with the same
 // offsets.

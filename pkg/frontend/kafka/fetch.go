@@ -82,8 +82,8 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 	for i := range f.partitions {
 		p := &f.partitions[i]
 		p.finish(c, confirmOwner, now)
-		if f.showsMarkers && p.err == nil && len(p.batches) == 0 && p.offset == p.end {
-			p.stable, p.end = p.asked, p.asked // this client takes an answer without records for an error, unless it is at the end
+		if f.showsMarkers {
+			p.hideGapAtEnd()
 		}
 	}
 	return f
@@ -94,6 +94,13 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 // the next record.
 func (c *conn) showsMarkers(req *kmsg.FetchRequest) bool {
 	return c.oldestAPIVersions && req.Version == 10
+}
+
+// hideGapAtEnd is for a client that takes an answer without records for an error, unless it is at the end.
+func (p *fetchedPartition) hideGapAtEnd() {
+	if p.err == nil && len(p.batches) == 0 && p.offset == p.end {
+		p.stable, p.end = p.asked, p.asked
+	}
 }
 
 func (p *fetchedPartition) begin(c *conn, r *partitionReader, err error) {

@@ -21,8 +21,8 @@ func (c *conn) bySource(m *topic.Message) {
 // withholdsRefusal reports that a refused message gets no SEND_ERROR. Pulsar's replicator would go on behind it. The topic closes
 // its producer instead, and it sends the message again.
 func (c *conn) withholdsRefusal(p *producer, r *topic.Receipt) bool {
-	_, refused := r.Err.(refusal.Reason)
-	if !refused || p == nil || p.state != ready || !p.Replicator { //nolint:errorlint // never wrapped
+	_, refused := r.Err.(refusal.Reason) //nolint:errorlint // never wrapped
+	if !refused || p == nil || p.state != ready || !p.Replicator {
 		return false
 	}
 	c.warn(ingress.KindNotAdmitted, "a replicator's message is refused, which stops its replication", "topic", p.topicName.String(),

@@ -190,9 +190,10 @@ func TestOrderHoldsAcrossUnloadsAndLostConnections(t *testing.T) {
 				continue
 			}
 			next++
-			if next%100 == 30 {
+			switch next % 100 {
+			case 30:
 				g.cut(false)
-			} else if next%100 == 70 {
+			case 70:
 				_ = g.broker.Topics.Admin.Unload(g.ctx, name("t"))
 			}
 		}

@@ -81,14 +81,11 @@ func (s *sim) newLedger(rng *rand.Rand) *simLedger {
 func (s *sim) do(ctx context.Context, rng *rand.Rand, group ledger.GroupID, cmd ledger.Command) *bookiepb.Result {
 	hint := ""
 	for ctx.Err() == nil {
-		if r := s.once(ctx, rng, hint, group, cmd); r != nil && !passing(r.Code) {
+		r := s.once(ctx, rng, hint, group, cmd)
+		if r != nil && !passing(r.Code) {
 			return r
-		} else {
-			hint = ""
-			if r != nil {
-				hint = r.Leader
-			}
 		}
+		hint = r.GetLeader()
 		nap(ctx, rng)
 	}
 	return nil

@@ -186,14 +186,7 @@ func (t Topic) With(next Configs) policy.Policies {
 		p.CompactionThreshold = next.threshold()
 	}
 	old := *cmp.Or(t.Own.Kafka, &policy.KafkaTopic{})
-	// What only shows one of Pulsar's policies must not become Kafka's by a change of something else. Groups would stop holding.
-	for _, together := range [][]string{{cleanupPolicy}, {retentionMs, retentionBytes}} {
-		for _, name := range together {
-			if _, stored := old.Configs[name]; !stored && !changed(together...) {
-				delete(c, name)
-			}
-		}
-	}
+	c.dropOnlyShown(old.Configs, changed)
 	if !t.Own.IsKafkaTopic() && p.Retention != nil {
 		old.RetentionSource = policy.RetentionOfPulsar
 	}
@@ -217,6 +210,18 @@ func (t Topic) With(next Configs) policy.Policies {
 		p.Kafka.RetentionSource, p.Kafka.ReplicationFactor = old.RetentionSource, old.ReplicationFactor
 	}
 	return p
+}
+
+// dropOnlyShown removes the configs that only show one of Pulsar's policies, and have not changed. A change of something else must
+// not make them Kafka's own, or groups would stop holding their backlog.
+func (c Configs) dropOnlyShown(stored map[string]string, changed func(names ...string) bool) {
+	for _, together := range [][]string{{cleanupPolicy}, {retentionMs, retentionBytes}} {
+		for _, name := range together {
+			if _, isStored := stored[name]; !isStored && !changed(together...) {
+				delete(c, name)
+			}
+		}
+	}
 }
 
 // adopt takes some configs from others, where those have them.
