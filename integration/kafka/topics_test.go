@@ -52,7 +52,9 @@ func TestGrowAndDeleteATopicOfTwoBrokers(t *testing.T) {
 	}
 
 	testkit.Must[kadm.DeleteTopicResponse](t)(admin.DeleteTopic(ctx, "t"))
-	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(); !errors.Is(err, kerr.UnknownTopicOrPartition) {
+	// Produce names the topic by its id and Metadata by its name, and either may be the client's last try.
+	err := client.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr()
+	if !errors.Is(err, kerr.UnknownTopicID) && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("produce to the deleted topic: %v", err)
 	}
 	for _, b := range c.Brokers {
