@@ -98,7 +98,13 @@ func TestPulsarsReplicator(t *testing.T) {
 		t.Fatalf("an ordinary producer has moved the watermark: %v", err)
 	}
 
+	probe := east.producer(client.ProducerOptions{})
 	east.must("POST", ordersAPI+"/maxMessageSize", "500")
+	brokertest.Eventually(t, "the open topic has the limit", func() bool {
+		plain := &pulsarpb.MessageMetadata{ProducerName: new("p"), SequenceId: new(uint64(1)), PublishTime: new(uint64(1))}
+		err := probe.SendEntry(t.Context(), plain, make([]byte, 1000), func(_ client.MessageID, err error) { refused <- err })
+		return err != nil || <-refused != nil
+	})
 	old.write(check[[]byte](t)(entryformat.AppendSection(nil, fromOld("3:1", 2001), make([]byte, 1000))), false,
 		client.ErrProducerClosed.Error())
 
