@@ -68,9 +68,7 @@ func TestGuide(t *testing.T) {
 	services("large", g.fresh.URL)
 	services("producers", g.fresh.URL, "4")
 	services("producers", g.old.URL, "4")
-	began := time.Now()
 	g.follow("Going back")
-	t.Log("cancel took", testkit.Round(time.Since(began)))
 	restored()
 	services("sizes", g.old.URL, "2")
 
@@ -143,6 +141,11 @@ func (g *guide) startClusters() {
 	})
 	testkit.AllSucceed(t, err)
 	t.Cleanup(p.Kill)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log("Pulsar's last errors:\n", lastErrors(p))
+		}
+	})
 	g.pulsar, g.old, g.addresses = p, g.connect("http://"+p.HTTP, url), append(g.addresses, "pulsar:8080", p.HTTP)
 	if g.secret != nil {
 		anonymous := g.old
@@ -150,6 +153,13 @@ func (g *guide) startClusters() {
 		g.old.do("POST brokers/configuration/superUserRoles/admin,broker")
 		testkit.AwaitTrue(t, "Pulsar wants credentials", func() bool { return strings.HasPrefix(anonymous.get("tenants"), "40") })
 	}
+}
+
+// lastErrors tells a fault of Pulsar's own from one of the move.
+func lastErrors(pulsar *harness.Proc) string {
+	log, _ := os.ReadFile(pulsar.Log)
+	lines := regexp.MustCompile(`(?m)^\S+ - ERROR - .{0,400}`).FindAllString(string(log), -1)
+	return strings.Join(lines[max(0, len(lines)-20):], "\n")
 }
 
 // secureSets make a client without credentials a superuser, for the wait until Pulsar is ready.
@@ -208,7 +218,7 @@ func (g *guide) prepare() {
 func (g *guide) startServices() func(command ...string) string {
 	t := g.t
 	args := []string{"-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8",
-		"-Djava.net.preferIPv4Stack=true",
+		"-Djava.net.preferIPv4Stack=true", realpulsar.AllowUnsafe,
 		"--add-opens", "java.base/sun.net=ALL-UNNAMED", "Services.java", strconv.Itoa(*topics), strconv.Itoa(*messages),
 		strconv.Itoa(*batch), strconv.Itoa(*rate)}
 	if g.secret != nil {
@@ -266,8 +276,9 @@ func (g *guide) follow(sections ...string) {
 
 func (g *guide) run(command string) {
 	g.t.Helper()
+	began := time.Now()
 	out, err := g.shell(strings.NewReplacer(g.addresses...).Replace(command))
-	g.t.Logf("%s $ %s\n%s", g.elapsed(), command, out)
+	g.t.Logf("%s $ %s (took %v)\n%s", g.elapsed(), command, testkit.Round(time.Since(began)), out)
 	if err != nil {
 		g.t.Fatal(err)
 	}

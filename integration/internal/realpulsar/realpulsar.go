@@ -22,6 +22,10 @@ import (
 //go:embed pom4.xml pom5.xml standalone.conf
 var files embed.FS
 
+// AllowUnsafe does what Pulsar's own scripts do from Java 23 on, in a form that older Javas ignore. Without it Netty falls back to
+// buffers that threads cannot share. The caches of a bookie share them, and then corrupt entries under load.
+const AllowUnsafe = "-Dsun.misc.unsafe.memory.access=allow"
+
 // Options say what to start.
 type Options struct {
 	Version string   // such as 4.2.4 or 5.0.1
@@ -50,7 +54,7 @@ func Start(ctx context.Context, o Options) (*harness.Proc, string, error) {
 	}
 	memory := fmt.Sprint(max(o.MemoryGiB, 1), "g")
 	args := []string{java(o.Version), "-Xms" + memory, "-Xmx" + memory, "-XX:MaxDirectMemorySize=" + memory, "-XX:+UseG1GC",
-		"-Djava.net.preferIPv4Stack=true",
+		"-Djava.net.preferIPv4Stack=true", AllowUnsafe,
 		"-Dio.netty.tryReflectionSetAccessible=true", "-Dio.netty.leakDetectionLevel=disabled", "-Dlog4j2.level=INFO"}
 	for _, opened := range []string{"java.base/java.io", "java.base/java.util.zip", "java.base/java.nio", "java.base/sun.net",
 		"java.base/jdk.internal.misc",
