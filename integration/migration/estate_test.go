@@ -184,6 +184,7 @@ func runEstates(t *testing.T, e *estate) {
 		{"transactions", namesAnOpenTransaction}, {"policies", noPolicyRefusesOldMessages}, {"local", namesLocalMessages},
 		{"readers", verifiesWhereReadersAreRefused}, {"replicated", ignoresMarkersOfReplication}, {"kafka", comparesKafkasRecords},
 		{"removed", findsOneRemoved}, {"changed", findsOneChanged}, {"ahead", findsOnePositionAhead}, {"resumed", resumesAComparison},
+		{"holders", asksOnlyTopicsWithPolicies},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(e.in(t, c.name)) })
 	}

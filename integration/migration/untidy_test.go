@@ -282,3 +282,48 @@ func comparesKafkasRecords(e *estate) {
 	})
 	e.migrate("finish --yes", 0, "Compared 3 messages: "+hasAll)
 }
+
+// asksOnlyTopicsWithPolicies has policies that only the compacted view of Pulsar's events keeps, and one in the log behind it.
+func asksOnlyTopicsWithPolicies(e *estate) {
+	for _, local := range []string{"plain", "global", "a+b", "subscribed", "late"} {
+		e.create(local)
+	}
+	e.old.do(`
+		PUT persistent/%[1]s/parted/partitions 2
+		POST persistent/%[1]s/parted/maxProducers 11
+		POST persistent/%[1]s/global/maxProducers?isGlobal=true 12
+		POST persistent/%[1]s/subscribed/billing/dispatchRate {"dispatchThrottlingRateInMsg":1400,"ratePeriodInSecond":1}
+		POST %[2]s/maxProducers 13`, e.namespace, e.path("a+b"))
+	if e.real {
+		events := e.path("__change_events")
+		e.old.do("PUT %s/compaction", events)
+		testkit.AwaitTrue(e.t, "the events are compacted", func() bool {
+			return strings.Contains(e.old.get(events+"/compaction"), "SUCCESS")
+		})
+		e.old.do("PUT %s/unload", events)
+	}
+
+	var asked atomic.Int32
+	proxy := httputil.NewSingleHostReverseProxy(testkit.Must[*url.URL](e.t)(url.Parse(e.from)))
+	counter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/plain/maxProducers") {
+			asked.Add(1)
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	defer counter.Close()
+	e.from = counter.URL
+
+	e.migrate("copy", 0)
+	e.fresh.has(fmt.Sprintf(`
+		persistent/%[1]s/parted/maxProducers => 11
+		persistent/%[1]s/global/maxProducers?isGlobal=true => 12
+		persistent/%[1]s/subscribed/billing/dispatchRate => 1400
+		%[2]s/maxProducers => 13`, e.namespace, e.path("a+b")))
+	e.old.do("POST %s/maxProducers 15", e.path("late"))
+	e.migrate("finish --yes", 0, hasAll)
+	e.fresh.has(e.path("late") + "/maxProducers => 15")
+	if e.real && asked.Load() > 0 {
+		e.t.Errorf("a topic without policies is asked %d times for one", asked.Load())
+	}
+}

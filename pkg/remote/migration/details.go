@@ -4,22 +4,20 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 
-	"geminga/pkg/messaging/naming"
 	"geminga/pkg/remote/adminclient"
 )
 
 // readDetails reads the policies, schemas, properties and permissions of topics.
 func (j *Job) readDetails(ctx context.Context, topics []*topic) error {
-	withPolicies := map[*namespace]bool{}
+	holders := map[*namespace]*policyHolders{}
 	for _, t := range topics {
-		if _, known := withPolicies[t.namespace]; !known {
-			withPolicies[t.namespace] = j.mayHaveTopicPolicies(ctx, t.namespace)
+		if holders[t.namespace] == nil {
+			holders[t.namespace] = j.findPolicyHolders(ctx, t.namespace.name)
 		}
 	}
 	read := func(ctx context.Context, t *topic) error {
-		if err := j.readTopicDetails(ctx, t); err != nil || !withPolicies[t.namespace] {
+		if err := j.readTopicDetails(ctx, t); err != nil || !holders[t.namespace].include(t.Name) {
 			return err
 		}
 		return j.readTopicPolicies(ctx, t)
@@ -41,20 +39,6 @@ func (j *Job) readTopicDetails(ctx context.Context, t *topic) (err error) {
 	roles, err := j.pulsar.Permissions(ctx, t.scope())
 	t.roles = t.ownRoles(roles)
 	return j.pulsar.failed(t.Name, unless(http.StatusNotFound, err))
-}
-
-// mayHaveTopicPolicies saves some sixty requests a topic, where the system topic that holds these policies has never had one.
-func (j *Job) mayHaveTopicPolicies(ctx context.Context, ns *namespace) bool {
-	s := j.pulsar.settings
-	if s.text("topicLevelPoliciesEnabled") == "false" {
-		return false
-	}
-	events, err := naming.ParseTopicName(ns.String() + "/" + naming.ChangeEventsTopic)
-	if err != nil || !strings.HasSuffix(s.text("topicPoliciesServiceClassName"), ".SystemTopicBasedTopicPoliciesService") {
-		return true
-	}
-	stats, err := j.pulsar.InternalStats(ctx, events)
-	return err != nil || stats.Entries > 0 || stats.Compacted.Entries > 0
 }
 
 // ownRoles leaves out what the namespace grants, which would otherwise outlast a revocation there.

@@ -2,7 +2,7 @@
 // the messages, except those that only compaction has kept (keys.go, sender.go). docs/operating/migrating.md is the guide, and
 // pkg/cli/migrate has the commands.
 //
-//	Plan     reads both clusters                                                    plan.go, survey.go, details.go
+//	Plan     reads both clusters                                                    plan.go, survey.go, details.go, policyevents.go
 //	Copy     tenants, namespaces, topics, schemas, subscriptions; then the link     copy.go, overrides.go, link.go
 //	Update   what has appeared since, and the positions of subscriptions            copy.go, subscriptions.go
 //	Status   what is under way                                                      status.go, transactions.go

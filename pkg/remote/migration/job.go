@@ -28,7 +28,7 @@ var (
 // Options say what is moved where. Both clients need a superuser's credentials.
 type Options struct {
 	Pulsar, Geminga *adminclient.Client
-	// PulsarBrokers and GemingaBrokers are used to compare the two sides, and for compacted topics.
+	// PulsarBrokers and GemingaBrokers are used to compare the two sides, for compacted topics, and to find topic policies.
 	PulsarBrokers, GemingaBrokers Connect
 	// Only names tenants and namespaces; empty: all.
 	Only []string
@@ -52,6 +52,8 @@ type Job struct {
 	hasKeys         sync.Map       // by name, the compacted partitions of which Geminga is known to lack nothing
 	checkpoints     *checkpoints
 	step            atomic.Pointer[step]
+
+	eventsUnreachable bool // so that not every namespace waits for its policy events in vain
 }
 
 // Open asks both clusters for their names and settings. The caller closes the job.

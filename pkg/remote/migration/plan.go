@@ -32,7 +32,7 @@ type NamespacePlan struct {
 	Bytes         int64  `json:"bytes"`
 }
 
-// Plan sends only GET requests.
+// Plan only reads.
 func (j *Job) Plan(ctx context.Context) (Plan, error) {
 	_, plan, err := j.plan(ctx)
 	return plan, err
