@@ -59,14 +59,17 @@ func (j *Job) awaitReturned(ctx context.Context, parts []*partition) error {
 	for _, p := range parts {
 		last[p] = p.to.internal.Last
 	}
-	return j.awaitAll(ctx, parts, func(p *partition) string {
+	pending := func(p *partition) (string, *flow) {
+		const unsent = "Geminga has not sent Pulsar everything."
 		back := p.to.replicator
 		switch {
 		case back.Backlog == 0 || p.to.hasSent(last[p]):
-			return ""
+			return "", nil
 		case back.stuck():
-			return strings.TrimSuffix(back.WhyIdle, ".") + ". So Geminga has not sent Pulsar all of"
+			return unsent + " " + strings.TrimSuffix(back.WhyIdle, ".") + ".", p.to.flow()
 		}
-		return "Geminga has not sent Pulsar all of"
-	})
+		return unsent, p.to.flow()
+	}
+	behind := those(parts, func(p *partition) bool { return p.to.replicator.Backlog > 0 })
+	return j.awaitAll(ctx, behind, pending)
 }

@@ -10,8 +10,8 @@
 //	Finish   verifies, takes the link down, and puts Pulsar's policies in force     finish.go
 //	Cancel   takes the link down, and leaves Pulsar in charge                       cancel.go
 //
-// The decisions are functions of what a survey has found, and send no request: model.go, checks.go, progress.go, policies.go.
-// Routes and policies are rows and types in routes.go and policytable.go.
+// The decisions are functions of what a survey has found, and send no request: model.go, checks.go, progress.go, policies.go,
+// patience.go. Routes and policies are rows and types in routes.go and policytable.go.
 //
 // What it promises:
 //

@@ -139,11 +139,11 @@ func (j *Job) closeWayBack(ctx context.Context, s *survey, force bool) error {
 	return nil
 }
 
-func hasUnsent(p *partition) string {
+func hasUnsent(p *partition) (string, *flow) {
 	if p.from.exists && p.name.IsPersistent() && (!p.from.linked || p.from.replicator.Backlog > 0) {
-		return "Pulsar has not sent all of"
+		return "Pulsar has not sent everything.", p.from.flow()
 	}
-	return ""
+	return "", nil
 }
 
 // verifyRest compares the entries that Pulsar has got since the comparison.
@@ -184,11 +184,11 @@ func (j *Job) unlinkPulsar(ctx context.Context, namespaces []*namespace) error {
 	if err := j.dropHolds(ctx, partitionsOf(namespaces...)); err != nil {
 		return err
 	}
-	return j.awaitAll(ctx, partitionsOf(namespaces...), func(p *partition) string {
+	return j.awaitAll(ctx, partitionsOf(namespaces...), func(p *partition) (string, *flow) {
 		if p.from.sent != nil {
-			return "Pulsar still has a replicator to Geminga for"
+			return "Pulsar still has a replicator to Geminga.", nil
 		}
-		return ""
+		return "", nil
 	})
 }
 

@@ -161,17 +161,19 @@ func (j *Job) Pause(ctx context.Context) error {
 	}
 }
 
-// await calls pending until it returns no reason to wait.
-func (j *Job) await(ctx context.Context, pending func() (reason string, err error)) error {
-	for start := time.Now(); ; {
-		reason, err := pending()
-		if err != nil || reason == "" {
+// await calls pending until it returns nothing to wait for.
+func (j *Job) await(ctx context.Context, pending func() ([]delay, error)) error {
+	patience := patience{limit: j.opts.Patience}
+	for {
+		began := time.Now()
+		delays, err := pending()
+		if err != nil || len(delays) == 0 {
 			return err
 		}
-		if time.Since(start) > j.opts.Patience {
-			return fmt.Errorf("%w: %s", ErrStalled, reason)
+		if err := patience.look(began, time.Now(), delays); err != nil {
+			return err
 		}
-		j.step.Store(&step{what: "Waiting: " + reason})
+		j.step.Store(&step{what: fmt.Sprintf("Waiting: %s (%s)", delays[0].reason, delays[0].subject)})
 		if err := j.Pause(ctx); err != nil {
 			return err
 		}

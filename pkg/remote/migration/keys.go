@@ -75,11 +75,11 @@ func (j *Job) linkWithKeys(ctx context.Context, ns *namespace) error {
 	if err := j.link(ctx, ns); err != nil {
 		return err
 	}
-	if err := j.awaitAll(ctx, slices.Clone(parts), func(p *partition) string {
+	if err := j.awaitAll(ctx, slices.Clone(parts), func(p *partition) (string, *flow) {
 		if p.from.hold != nil && !p.from.linked {
-			return "Pulsar has no replicator to Geminga for"
+			return "Pulsar has no replicator to Geminga.", nil
 		}
-		return ""
+		return "", nil
 	}); err != nil {
 		return err
 	}

@@ -112,11 +112,11 @@ func (j *Job) startAtEarliest(ctx context.Context) error {
 	if err := j.pulsar.storeSetting(ctx, r.Place, "earliest"); err != nil {
 		return err
 	}
-	return j.await(ctx, func() (string, error) {
+	return j.await(ctx, func() ([]delay, error) {
 		if err := j.pulsar.readSettings(ctx); err != nil || earliest() {
-			return "", err
+			return nil, err
 		}
-		return "Pulsar does not show " + startAt + "=earliest", nil
+		return []delay{{subject: startAt + "=earliest", reason: "Pulsar does not show a setting."}}, nil
 	})
 }
 

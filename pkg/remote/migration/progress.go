@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,6 +19,8 @@ type Status struct {
 	Namespaces []Progress `json:"namespaces"`
 	Total      Progress   `json:"total"`
 	Findings   Findings   `json:"findings"`
+
+	delays []delay // all that has not arrived
 }
 
 // Progress is that of a namespace, or of all. A batch of messages is one entry, and a client counts once for each partition.
@@ -80,17 +83,19 @@ func statusOf(s *survey, names clusterNames, acceptGaps bool) Status {
 	for _, ns := range s.namespaces {
 		progress := Progress{Name: ns.String(), State: string(ns.state), Arrived: ns.state == linked, Returns: true}
 		var found Findings
-		switch ns.state {
-		case notCopied, cancelled:
+		if ns.state == notCopied || ns.state == cancelled {
 			progress.State = "not copied"
-			fallthrough
-		case copying:
-			found.add(Waiting, "A namespace is not copied yet. Run copy.", ns.String())
-		case closing:
-			found.add(Waiting, "A finish was interrupted. Run it again.", ns.String())
+		}
+		if ns.state != linked {
+			found.add(Waiting, notLinked(ns.state), ns.String())
+			status.delays = append(status.delays, delay{subject: ns.String(), reason: notLinked(ns.state)})
 		}
 		for _, p := range partitionsOf(ns) {
-			progress.add(p.progress(names, &found))
+			ofPartition := p.progress(names, &found)
+			progress.add(ofPartition)
+			if ns.state == linked && !ofPartition.Arrived {
+				status.delays = append(status.delays, p.delay())
+			}
 		}
 		progress.Gaps = len(found.Of(Gap)) > 0
 		progress.judge(acceptGaps)
@@ -102,6 +107,25 @@ func statusOf(s *survey, names clusterNames, acceptGaps bool) Status {
 	}
 	status.Total.judge(acceptGaps)
 	return status
+}
+
+func notLinked(s state) string {
+	if s == closing {
+		return "A finish was interrupted. Run it again."
+	}
+	return "A namespace is not copied yet. Run copy."
+}
+
+// delay says what a partition that has not arrived waits for.
+func (p *partition) delay() delay {
+	d := delay{subject: p.name.String(), reason: cmp.Or(p.awaits(), heldBackOnGeminga)}
+	if d.reason == onTheirWay && len(p.heldBy) > 0 {
+		d.reason, d.detail = OpenTransaction, strings.Join(p.heldBy, "; ")
+	}
+	if !p.caughtUp {
+		d.flow = p.from.flow()
+	}
+	return d
 }
 
 func (p *partition) progress(names clusterNames, found *Findings) Progress {
@@ -146,7 +170,10 @@ func isReplicator(p publisherStats) bool {
 	return replicator
 }
 
-const onTheirWay = "Entries are on their way."
+const (
+	onTheirWay        = "Entries are on their way."
+	heldBackOnGeminga = "A transaction is open on Geminga, and the messages behind it cannot be compared until it ends."
+)
 
 // awaits says why a partition has not arrived, or is empty.
 func (p *partition) awaits() string {
@@ -244,8 +271,7 @@ func (p *partition) reportComparison(found *Findings) {
 	case c.err != nil:
 		found.add(Gap, "The two sides cannot be compared: "+c.err.Error()+".", p.topic.String())
 	case c.heldBack:
-		found.add(Waiting, "A transaction is open on Geminga, and the messages behind it cannot be compared until it ends.",
-			p.topic.String())
+		found.add(Waiting, heldBackOnGeminga, p.topic.String())
 		return
 	}
 	for _, problem := range c.Problems {

@@ -3,7 +3,6 @@ package migration
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 )
@@ -53,24 +52,23 @@ func (j *Job) lookAgain(ctx context.Context, s *survey) error {
 	return j.checkKeys(ctx, s)
 }
 
-// Await looks again and again, until done is true of what look returns. It outlasts failures of a cluster, and ends with
-// ErrStalled if something has not arrived, and the backlog has not shrunk for Options.Patience.
+// Await looks again and again, until done is true of what look returns. It outlasts failures of a cluster for Options.Patience,
+// and ends with ErrStalled if what has not arrived does not get on for as long.
 func (j *Job) Await(ctx context.Context, look func(context.Context) (Status, error), done func(Status) bool) (Status, error) {
-	least, since := int64(-1), time.Now()
+	patience := patience{limit: j.opts.Patience}
 	for {
+		began := time.Now()
 		status, err := look(ctx)
 		switch {
 		case err == nil && done(status), ctx.Err() != nil, errors.Is(err, ErrNoMove), errors.Is(err, ErrBlocked):
 			return status, err
-		case err == nil && status.Total.Arrived:
-			least, since = -1, time.Now()
-		case err == nil && (least < 0 || status.Total.ToSend < least):
-			least, since = status.Total.ToSend, time.Now()
-		case time.Since(since) <= j.opts.Patience:
-		case err != nil:
+		case err == nil:
+			err = patience.look(began, time.Now(), status.delays)
+		case patience.outlasts(time.Now()):
+			err = nil
+		}
+		if err != nil {
 			return status, err
-		default:
-			return status, fmt.Errorf("%w: %s", ErrStalled, status.Findings.Of(Waiting))
 		}
 		if err := j.Pause(ctx); err != nil {
 			return status, err

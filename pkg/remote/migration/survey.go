@@ -180,16 +180,20 @@ func (j *Job) lookAtBoth(ctx context.Context, p *partition) error {
 	return err
 }
 
-// awaitAll looks at partitions until pending gives no reason for any. A reason is followed by the partition's name.
-func (j *Job) awaitAll(ctx context.Context, parts []*partition, pending func(*partition) string) error {
-	return j.await(ctx, func() (string, error) {
+// awaitAll looks at partitions until pending gives no reason for any. If it waits for a replicator, it also gives its flow.
+func (j *Job) awaitAll(ctx context.Context, parts []*partition, pending func(*partition) (reason string, _ *flow)) error {
+	return j.await(ctx, func() (delays []delay, _ error) {
 		if err := j.lookAt(ctx, parts); err != nil {
-			return "", err
+			return nil, err
 		}
-		parts = those(parts, func(p *partition) bool { return pending(p) != "" })
-		if len(parts) == 0 {
-			return "", nil
+		var left []*partition
+		for _, p := range parts {
+			if reason, flow := pending(p); reason != "" {
+				left = append(left, p)
+				delays = append(delays, delay{subject: p.name.String(), reason: reason, flow: flow})
+			}
 		}
-		return pending(parts[0]) + " " + parts[0].name.String(), nil
+		parts = left
+		return delays, nil
 	})
 }
