@@ -10,7 +10,9 @@ import (
 // Cancel ends the move of namespaces whose clients are all on Pulsar. Unless force is set it is ErrUnderWay while Geminga has
 // clients, or messages that Pulsar lacks. Geminga keeps its copy.
 func (j *Job) Cancel(ctx context.Context, force bool) (e Ending, err error) {
-	s, err := j.survey(ctx, inState(state.underWay))
+	which := inState(state.underWay)
+	which.onlyGeminga = true
+	s, err := j.survey(ctx, which)
 	if err != nil {
 		return e, err
 	}

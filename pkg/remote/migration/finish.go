@@ -181,15 +181,17 @@ func (j *Job) unlinkPulsar(ctx context.Context, namespaces []*namespace) error {
 	if err := j.unlink(ctx, j.pulsar, namesOf(namespaces)); err != nil {
 		return err
 	}
-	if err := j.dropHolds(ctx, partitionsOf(namespaces...)); err != nil {
-		return err
-	}
-	return j.awaitAll(ctx, partitionsOf(namespaces...), func(p *partition) (string, *flow) {
+	parts := partitionsOf(namespaces...)
+	err := j.awaitAll(ctx, parts, func(p *partition) (string, *flow) {
 		if p.from.sent != nil {
 			return "Pulsar still has a replicator to Geminga.", nil
 		}
 		return "", nil
 	})
+	if err != nil {
+		return err
+	}
+	return j.dropHolds(ctx, parts)
 }
 
 // checkNothingCame lists the topics anew, as a late producer may have created one.

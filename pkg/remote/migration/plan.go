@@ -41,7 +41,7 @@ func (j *Job) Plan(ctx context.Context) (Plan, error) {
 func (j *Job) plan(ctx context.Context) (s *survey, plan Plan, err error) {
 	// A namespace that is finished has its clients on Geminga, so it is copied again only by name.
 	wanted := func(name string, s state) bool { return s != finished || slices.Contains(j.opts.Only, name) }
-	if s, err = j.survey(ctx, selection{wanted, true}); err != nil {
+	if s, err = j.survey(ctx, selection{wanted: wanted, lenient: true}); err != nil {
 		return nil, plan, err
 	}
 	if err := j.readDetails(ctx, topicsOf(s.namespaces...)); err != nil {

@@ -15,6 +15,8 @@ import (
 type selection struct {
 	wanted  func(name string, s state) bool
 	lenient bool // see namespace.lenient
+	// onlyGeminga leaves Pulsar's side of the partitions unread, which takes most of a survey's time.
+	onlyGeminga bool
 }
 
 func inState(wanted func(state) bool) selection {
@@ -53,6 +55,9 @@ func (j *Job) survey(ctx context.Context, which selection) (*survey, error) {
 	}
 	for _, ns := range s.namespaces {
 		ns.topics = slices.DeleteFunc(ns.topics, func(t *topic) bool { return t.Partitions == absent })
+	}
+	if which.onlyGeminga {
+		return s, each(ctx, j, "Reading partitions", partitionsOf(s.namespaces...), j.lookAtGeminga)
 	}
 	return s, j.lookAt(ctx, partitionsOf(s.namespaces...))
 }
@@ -174,6 +179,10 @@ func (j *Job) lookAtBoth(ctx context.Context, p *partition) error {
 		return err
 	}
 	p.setSource(now)
+	return j.lookAtGeminga(ctx, p)
+}
+
+func (j *Job) lookAtGeminga(ctx context.Context, p *partition) (err error) {
 	if p.mayBeOnGeminga() {
 		p.to, err = j.geminga.look(ctx, p.name, j.pulsar)
 	}
