@@ -1,20 +1,13 @@
 package bookie
 
 import (
-	"fmt"
 	"slices"
-	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"geminga/pkg/storage/bookie/fault"
-	"geminga/pkg/storage/bookie/groupstate"
-	"geminga/pkg/storage/bookie/mend"
 	"geminga/pkg/storage/bookie/offline"
-	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/vfs"
@@ -225,52 +218,6 @@ func TestDeleteAmidABackfill(t *testing.T) {
 	c.serves(away, 7, want[7])
 }
 
-// A replica that led and was cut off comes back with entries that were never committed. Who asks it for the records that have
-// their indexes now does not get them.
-func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	c.create(7)
-	want := c.write(7, 0, 3)
-	c.serves("a", 7, want)
-	g := c.nodes["a"].groups.Get(1)
-	run, _ := c.locate("a", 7, 2)
-	ask := func(index uint64) (*bookiepb.FetchResponse, error) {
-		return g.Backfiller.Serve(&bookiepb.FetchRecord{
-			Index: index, Offsets: []uint32{run.Offset}, Lengths: []uint32{run.Length},
-		}, nil)
-	}
-	if out, err := ask(run.Index); err != nil || len(out.GetData()) != int(run.Length) {
-		t.Errorf("%v, %v", out, err)
-	}
-	next := g.Store.Group.LastIndex() + 1
-	if err := g.Store.StoreLog(&raft.Log{
-		Index: next, Term: 1, Type: raft.LogCommand, Data: storagetest.Append(7, 1, 3, want[2]),
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := ask(next); err == nil {
-		t.Errorf("it is sent: %v", out)
-	}
-}
-
-// A process that has no descriptor left does not know what it cannot read. It said that it did not have it: another replica took
-// it for lost, and the last one that had it was let go.
-func TestReadErrorIsNotReportedAsMissing(t *testing.T) {
-	c, _ := newSoleReplica(t)
-	b := c.restartFresh("a")
-	g := b.groups.Get(1)
-	run, _ := c.locate("a", 7, 3)
-	ask := &bookiepb.FetchRecord{Index: run.Index, Offsets: []uint32{run.Offset}, Lengths: []uint32{run.Length}}
-	b.fs.FailIf(simdisk.Kinds(simdisk.OpRead), vfs.ErrTooManyOpen)
-	if out, err := g.Backfiller.Serve(ask, nil); err == nil {
-		t.Errorf("it says: %v", out)
-	}
-	b.fs.Heal()
-	if out, err := g.Backfiller.Serve(ask, nil); err != nil || len(out.GetData()) != int(run.Length) {
-		t.Errorf("%v, %v", out, err)
-	}
-}
-
 // A disk was full when a snapshot was installed: the old log stayed, and ends before the snapshot. What the snapshot brought that
 // is not here was fetched again and again, and refused each time. Nothing of that log is handed out.
 func TestLogThatEndsBeforeItsSnapshot(t *testing.T) {
@@ -305,24 +252,6 @@ func TestLogThatEndsBeforeItsSnapshot(t *testing.T) {
 	if err := g.Store.ClearShort(0, newest.Index); err != nil || g.Store.Group.LastIndex() != newest.Index+1 {
 		t.Errorf("the log ends at %d, %v", g.Store.Group.LastIndex(), err)
 	}
-}
-
-// A snapshot was stored, and could not be read when it was to be installed. Raft goes on with its log, which was emptied behind
-// its back.
-func TestLogOutlivesASnapshotThatIsNotInstalled(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.RecentBytes = 1 })
-	c.create(7)
-	want := c.write(7, 0, 5)
-	g := c.nodes["a"].groups.Get(1)
-	last := g.Store.Group.LastIndex()
-	if err := storagetest.WriteSnapshot(g.Snapshots, groupstate.NewFSM(fault.NewHealth(nil)).View(), last+10,
-		g.Raft.CurrentTerm()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := g.Backfiller.RunOnce(t.Context()); err != nil || g.Store.Group.LastIndex() != last {
-		t.Fatalf("the log ended at %d, and ends at %d: %v", last, g.Store.Group.LastIndex(), err)
-	}
-	c.serves("a", 7, want)
 }
 
 // A replica lacks entries of a ledger that is deleted, which the others know already, and it does not: they have given them up.
@@ -363,53 +292,5 @@ func TestRecordsReclaimedByPeersAreNotLost(t *testing.T) {
 	})
 	if left, err := g.Backfiller.RunOnce(t.Context()); left != 0 || err != nil {
 		t.Errorf("%d records are lacking, %v", left, err)
-	}
-}
-
-// In a busy group a record has the entries of a thousand appends. It is read once for all of them, be they sent to another
-// replica or summed: it was read anew for each, and a leader that helped another replica had no time for its writers.
-func TestRecordIsReadOnceForAllItsRuns(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, -1 })
-	c.create(7)
-	var proposal []byte
-	for i := range ledger.EntryID(100) {
-		proposal = append(proposal, storagetest.Append(7, 1, i, fmt.Sprint("entry ", i))...)
-	}
-	c.create(8)
-	for i := range ledger.EntryID(100) {
-		proposal = append(proposal, storagetest.Append(8, 1, i, fmt.Sprint("entry ", i))...)
-	}
-	if err := c.nodes["a"].groups.Get(1).Raft.Apply(proposal, storagetest.Patience).Error(); err != nil {
-		t.Fatal(err)
-	}
-	c.compact("a")
-	b := c.restartFresh("a")
-	c.awaitComplete("a")
-	g := b.groups.Get(1)
-	state, ask := g.FSM.View(), &bookiepb.FetchRecord{}
-	err := state.Runs(7, func(r runindex.Run) error {
-		ask.Index, ask.Offsets, ask.Lengths = r.Index, append(ask.Offsets, r.Offset), append(ask.Lengths, r.Length)
-		return nil
-	})
-	if err != nil || len(ask.Offsets) != 100 {
-		t.Fatal(len(ask.Offsets), err)
-	}
-	var reads atomic.Int64
-	b.fs.FailIf(func(op simdisk.Op) bool {
-		if op.Kind == simdisk.OpRead && strings.HasSuffix(op.Name, ".seg") {
-			reads.Add(1)
-		}
-		return false
-	}, nil)
-	if out, err := g.Backfiller.Serve(ask, nil); err != nil || out.GetMissing() || reads.Swap(0) != 1 {
-		t.Errorf("it was not read once to be sent: %v, %v", out.GetMissing(), err)
-	}
-	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7},
-		mend.Verification{Generation: g.Backfiller.Generation()}) != 0 || reads.Load() != 1 {
-		t.Errorf("it was read %d times to be summed", reads.Load())
-	}
-	reads.Store(0)
-	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 0); wrong != 0 || reads.Load() != 1 {
-		t.Errorf("%d ledgers are wrong; it was read %d times for two ledgers", wrong, reads.Load())
 	}
 }

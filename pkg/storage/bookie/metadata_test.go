@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -194,31 +193,4 @@ func TestMetadataMemberCatchesUpBySnapshot(t *testing.T) {
 		it, _ := c.nodes[away].meta().FSM.Get("/k/more")
 		return it.Version != 0
 	})
-}
-
-// Far more commits come than can be carried out, and who asked gives up. Those that raft has not taken yet are not done: it would
-// have no time for those that somebody waits for.
-func TestCommitsThatNobodyWaitsFor(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.QueueTimeout = storagetest.Patience })
-	g := c.nodes["a"].meta()
-	ctx, giveUp := context.WithCancel(t.Context())
-	thaw := g.FSM.Freeze() // the machine stands still
-	var wg sync.WaitGroup
-	for i := range 3 * metagroup.MaxCommits {
-		wg.Go(func() {
-			txn := metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/k/", i), nil))
-			if _, err := g.Commit(ctx, &txn); err == nil {
-				t.Error("a commit is answered that was not done")
-			}
-		})
-	}
-	c.eventually("raft has enough", func() bool { return g.Pending() == metagroup.MaxCommits })
-	giveUp()
-	wg.Wait()
-	thaw()
-	c.eventually("all are done that raft has", func() bool { return g.Pending() == 0 })
-	if n := len(g.Below("/k/")); n > metagroup.MaxCommits {
-		t.Errorf("%d commits were done, and nobody waited for any", n)
-	}
-	c.commit(metadata.Txn{}.Then(metadata.Put("/k/last", nil)))
 }

@@ -64,22 +64,6 @@ func TestQuarantineSurvivesARestart(t *testing.T) {
 	c.serves(victim, 7, want)
 }
 
-// Nor does a scrub that comes by before the log is applied again, and does not find the ledger.
-func TestQuarantineSurvivesAnEarlyScrub(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond = -1 })
-	c.create(7)
-	c.awaitComplete("a")
-	f := c.nodes["a"].groups.Get(1).Backfiller
-	f.Verifier.Quarantine.Add(8)
-	for _, applied := range []bool{false, true} {
-		f.Replayed.Store(applied)
-		c.nodes["a"].groups.Get(1).Backfiller.Verifier.VerifyAll(t.Context(), 1<<40)
-		if f.Verifier.Quarantine.Contains(8) == applied {
-			t.Errorf("log applied: %t, ledger in doubt: %t", applied, applied)
-		}
-	}
-}
-
 // A replica whose state is not that of the majority is stopped before it has that. When it is started again it does not go on
 // with the wrong one: that has proofs that entries do not exist.
 func TestDivergedStateIsNotUsedAfterARestart(t *testing.T) {

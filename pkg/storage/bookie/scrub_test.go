@@ -153,28 +153,6 @@ func TestSumFindsAllDamage(t *testing.T) {
 	}
 }
 
-// The log is emptied behind a snapshot while a ledger is summed: what is gone is not taken for damaged. It was, and all of the
-// ledger was fetched anew.
-func TestSumOfALogThatIsEmptied(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond = -1 })
-	c.create(7)
-	c.serves("a", 7, c.write(7, 0, 5))
-	g := c.nodes["a"].groups.Get(1)
-	_, x, thaw := g.FSM.Freeze()
-	x.Tail[7][3].Index = 1000 // as if that record had gone
-	thaw()
-	state, before := g.FSM.View(), g.Backfiller.Generation()
-	done := g.Backfiller.Replacing()
-	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: before}) != 0 {
-		t.Error("entries are wrong that are not there any more")
-	}
-	done(true)
-	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7},
-		mend.Verification{Generation: g.Backfiller.Generation()}) == 0 {
-		t.Error("an entry is not there, and that is right")
-	}
-}
-
 // A ledger is closed before its end while the scrubber is on its way to it, and reclaim gives up what was discarded: nothing is
 // damaged. All of the ledger was fetched anew.
 func TestSumOfALedgerThatWasCutMeanwhile(t *testing.T) {

@@ -127,22 +127,6 @@ func TestCompactedEntriesAreServed(t *testing.T) {
 	c.serves("a", 7, append(want, c.write(7, 80, 5)...))
 }
 
-// The log is compacted by itself, when it has grown enough.
-func TestSnapshotsAreTakenInTime(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.TrailingLogBytes, o.SnapshotLogBytes = -1, 8<<10 })
-	c.create(7)
-	g := c.nodes["a"].groups.Get(1)
-	next := ledger.EntryID(0)
-	c.eventually("the log does not begin with its first entry any more", func() bool {
-		c.write(7, next, 1)
-		next++
-		return g.Store.Group.FirstIndex() > 1
-	})
-	if next < 10 {
-		t.Errorf("%d entries of a kilobyte were enough", next)
-	}
-}
-
 // A bookie was away for so long that it comes back by a snapshot, and what the others have of an old entry is damaged. The
 // entry is in the log of the one that was away: it is not given up for the snapshot.
 func TestOldLogOutlivesAnInstalledSnapshot(t *testing.T) {

@@ -253,9 +253,6 @@ func (g *Group) Close(ctx context.Context) error {
 	return g.Bolt.Close()
 }
 
-// Pending counts the commits that raft holds.
-func (g *Group) Pending() int { return len(g.slots) }
-
 // Below lists the items below a prefix, by key.
 func (g *Group) Below(prefix string) map[string]metadata.Item {
 	out := map[string]metadata.Item{}

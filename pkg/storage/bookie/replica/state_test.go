@@ -62,6 +62,11 @@ func soloSet(t *testing.T) *Set {
 	t.Helper()
 	o := &settings.Options{FS: simdisk.NewMem(), DataDir: "/data"}
 	o.EnsureDefaults()
+	return openSolo(t, o, func(*Replica) {})
+}
+
+func openSolo(t *testing.T, o *settings.Options, opened func(*Replica)) *Set {
+	t.Helper()
 	m, err := meters.NewMetrics(o.MeterProvider)
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +77,7 @@ func soloSet(t *testing.T) *Set {
 		Opts: o, Journal: storagetest.OpenJournal(t, o.FS), Links: links, Metrics: m, Log: o.Logger, ReadOnly: &datadir.ReadOnly{},
 		Reserve: &datadir.Reserve{},
 	}, "a", func(err error) { t.Error(err) })
-	set.Ctx, set.Opened = t.Context(), func(*Replica) {}
+	set.Ctx, set.Opened = t.Context(), opened
 	set.Ensure(metadata.GroupInfo{ID: 1, Replicas: []string{"a"}})
 	storagetest.Eventually(t, "it leads", set.Get(1).IsReady)
 	return set

@@ -1,4 +1,4 @@
-package bookie
+package raftnode
 
 import (
 	"sync"
@@ -10,8 +10,8 @@ import (
 
 // Who changes one of raft's settings does not put back what others have changed meanwhile.
 func TestSettingsOfRaftAreChangedOneAtATime(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	g := c.nodes["a"].groups.Get(1)
+	g := startSilent(t, newSilent(), Options{Store: raft.NewInmemStore()})
+	defer g.Close(t.Context())
 	before := g.Raft.ReloadableConfig()
 	const rounds = 2000
 	var wg sync.WaitGroup

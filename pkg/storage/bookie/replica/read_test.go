@@ -1,4 +1,4 @@
-package bookie
+package replica
 
 import (
 	"fmt"
@@ -16,9 +16,9 @@ import (
 // together, whatever part of them is asked for, and those of another ledger between them are not served.
 func TestReadOfManyRunsReadsRecordsOnce(t *testing.T) {
 	const commands = 64
-	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond, o.ReclaimInterval = -1, 1<<40 })
+	s := newSolo(t, nil)
 	for _, id := range []ledger.ID{7, 8} {
-		c.create(id)
+		s.create(id)
 	}
 	var want []string
 	var request []byte
@@ -28,36 +28,22 @@ func TestReadOfManyRunsReadsRecordsOnce(t *testing.T) {
 		request = append(request, storagetest.Append(7, 1, ledger.EntryID(2*i), one, two)...)
 		request = append(request, storagetest.Append(8, 1, ledger.EntryID(i), "of another")...)
 	}
-	s := c.openStream(t.Context(), c.leader(1), 1)
-	if err := s.Send(&bookiepb.AppendRequest{Commands: request}); err != nil {
-		t.Fatal(err)
-	}
-	for got := 0; got < 2*commands; {
-		resp, err := s.Recv()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, r := range resp.Results {
-			if r.Code != bookiepb.Code_OK {
-				t.Fatal(r)
-			}
-		}
-		got += len(resp.Results)
-	}
-	c.restartFresh("a") // what is in memory is gone
-	c.leader(1)
+	s.propose(request)
+	s.restart() // what is in memory is gone
 	for _, part := range []struct{ first, entries, reads int64 }{
 		{0, 2 * commands, 8}, {33, 60, 8}, {5, 1, 4}, {2*commands - 1, 1, 4},
 	} {
-		before := c.nodes["a"].fs.Count(simdisk.OpRead)
-		got, res := c.read("a", &bookiepb.ReadRequest{
+		before := s.fs.Count(simdisk.OpRead)
+		got, res := s.read(&bookiepb.ReadRequest{
 			Group: 1, Ledger: 7, First: part.first, Confirmed: 2*commands - 1, MaxEntries: uint32(part.entries),
 		})
-		c.want(res, bookiepb.Code_OK, 2*commands-1)
+		if res.GetCode() != bookiepb.Code_OK || res.GetLast() != 2*commands-1 {
+			t.Fatalf("result %v", res)
+		}
 		if !slices.Equal(got, want[part.first:part.first+part.entries]) {
 			t.Errorf("%d entries from %d: %q", part.entries, part.first, got)
 		}
-		if n := c.nodes["a"].fs.Count(simdisk.OpRead) - before; n > part.reads {
+		if n := s.fs.Count(simdisk.OpRead) - before; n > part.reads {
 			t.Errorf("%d reads of files for %d entries from %d", n, part.entries, part.first)
 		}
 	}
@@ -65,18 +51,16 @@ func TestReadOfManyRunsReadsRecordsOnce(t *testing.T) {
 
 func TestReadFetchesNoLargeEntryThatItCannotSend(t *testing.T) {
 	const size = 100 << 10
-	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond, o.ReclaimInterval = -1, 1<<40 })
-	c.create(7)
+	s := newSolo(t, nil)
+	s.create(7)
 	for i := range ledger.EntryID(3) {
-		command, _, _ := ledger.NextCommand(storagetest.Append(7, 1, i, strings.Repeat("x", size)))
-		c.want(c.execute(1, command), bookiepb.Code_OK, int64(i))
+		s.execute(storagetest.Append(7, 1, i, strings.Repeat("x", size)), i)
 	}
-	c.restartFresh("a") // what is in memory is gone
-	c.leader(1)
+	s.restart() // what is in memory is gone
 	read := func(maxBytes uint32) (entries int, reads int64) {
-		before := c.nodes["a"].fs.Count(simdisk.OpRead)
-		got, _ := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, Confirmed: 2, MaxEntries: 3, MaxBytes: maxBytes})
-		return len(got), c.nodes["a"].fs.Count(simdisk.OpRead) - before
+		before := s.fs.Count(simdisk.OpRead)
+		got, _ := s.read(&bookiepb.ReadRequest{Group: 1, Ledger: 7, Confirmed: 2, MaxEntries: 3, MaxBytes: maxBytes})
+		return len(got), s.fs.Count(simdisk.OpRead) - before
 	}
 	read(3 * size) // the index is read once
 	_, forOne := read(size)
