@@ -2,16 +2,15 @@ package eventloop
 
 import (
 	"errors"
-	"log/slog"
 	"net"
-	"sync"
 	"time"
+
+	"geminga/pkg/sys/loglimit"
 )
 
 const (
 	acceptBackoffMin = 5 * time.Millisecond
 	acceptBackoffMax = time.Second
-	warnInterval     = 10 * time.Second
 )
 
 // acceptPortable accepts until the listener is closed.
@@ -27,7 +26,7 @@ func (g *Group) acceptPortable(ln net.Listener) error {
 			case errors.Is(err, net.ErrClosed):
 				return
 			default:
-				g.throttled.warn("cannot accept connections", "error", err, "address", ln.Addr().String())
+				g.warn(&g.limits.accept, "cannot accept connections", "error", err, "address", ln.Addr().String())
 				if !wait.pause() {
 					return
 				}
@@ -58,39 +57,11 @@ func (b *backoff) pause() bool {
 	}
 }
 
-// throttledLog logs each message at most once per warnInterval, with the number of lines that it has suppressed.
-type throttledLog struct {
-	log       *slog.Logger
-	mu        sync.Mutex
-	byMessage map[string]*throttledMessage
+// warningLimits has a limit for each kind of warning that clients can cause.
+type warningLimits struct {
+	accept, tooMany, handshake loglimit.Limit
 }
 
-type throttledMessage struct {
-	last       time.Time
-	suppressed int
-}
-
-func (c *throttledLog) warn(message string, args ...any) {
-	now := time.Now()
-	c.mu.Lock()
-	if c.byMessage == nil {
-		c.byMessage = map[string]*throttledMessage{}
-	}
-	s := c.byMessage[message]
-	if s == nil {
-		s = &throttledMessage{}
-		c.byMessage[message] = s
-	}
-	if !s.last.IsZero() && now.Sub(s.last) < warnInterval {
-		s.suppressed++
-		c.mu.Unlock()
-		return
-	}
-	suppressed := s.suppressed
-	s.last, s.suppressed = now, 0
-	c.mu.Unlock()
-	if suppressed > 0 {
-		args = append(args, "suppressed", suppressed)
-	}
-	c.log.Warn(message, args...)
+func (g *Group) warn(limit *loglimit.Limit, message string, args ...any) {
+	limit.Warn(g.options.Logger, time.Now(), message, args...)
 }

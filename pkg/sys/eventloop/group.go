@@ -11,18 +11,18 @@ import (
 
 // Group is a set of loops and the listeners that feed them. Its methods may be called from any goroutine.
 type Group struct {
-	options   Options
-	handler   Handler
-	writable  WritableHandler // handler, if it is one
-	pool      pool
-	account   atomic.Pointer[Account]
-	loops     []*Loop
-	open      atomic.Int64 // connections
-	pace      atomic.Int64 // see SetPace
-	nextLoop  atomic.Uint32
-	nextID    atomic.Uint64
-	throttled throttledLog
-	metrics   *metrics
+	options  Options
+	handler  Handler
+	writable WritableHandler // handler, if it is one
+	pool     pool
+	account  atomic.Pointer[Account]
+	loops    []*Loop
+	open     atomic.Int64 // connections
+	pace     atomic.Int64 // see SetPace
+	nextLoop atomic.Uint32
+	nextID   atomic.Uint64
+	limits   warningLimits
+	metrics  *metrics
 
 	handshakes chan struct{} // semaphore of the TLS handshakes that are using the CPU
 	tlsBuffers sync.Pool
@@ -54,7 +54,6 @@ func New(h Handler, o Options) (*Group, error) {
 	g.mu.listeners = map[acceptor]struct{}{}
 	g.handshakes = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 	g.tlsBuffers.New = func() any { return new([tlsWriteSize]byte) }
-	g.throttled.log = o.Logger
 	for i := range o.Loops {
 		p, err := o.newPoller()
 		if err != nil {
@@ -180,7 +179,7 @@ func (g *Group) reserveConn() error {
 	if n := g.open.Add(1); g.options.MaxConns > 0 && n > int64(g.options.MaxConns) {
 		g.open.Add(-1)
 		g.metrics.rejected.Add(1)
-		g.throttled.warn("connection refused: limit reached", "limit", g.options.MaxConns)
+		g.warn(&g.limits.tooMany, "connection refused: limit reached", "limit", g.options.MaxConns)
 		return ErrTooManyConnections
 	}
 	g.metrics.accepted.Add(1)

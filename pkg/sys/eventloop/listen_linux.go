@@ -84,7 +84,7 @@ func (g *Group) acceptLoop(raw syscall.RawConn, local net.Addr) {
 			g.accepted(fd, local, from)
 		case errors.Is(err, unix.ECONNABORTED) || errors.Is(err, unix.EINTR):
 		default:
-			g.throttled.warn("cannot accept connections", "error", err, "address", local.String())
+			g.warn(&g.limits.accept, "cannot accept connections", "error", err, "address", local.String())
 			if !wait.pause() {
 				return
 			}

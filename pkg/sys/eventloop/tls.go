@@ -95,7 +95,7 @@ func (c *tlsConn) handshake() error {
 		// Load balancers and other brokers probe the port by connecting and closing.
 		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) && !errors.Is(err, syscall.ECONNRESET) {
 			g.metrics.failedHandshakes.Add(1)
-			g.throttled.warn("TLS handshake failed", "remote", c.RemoteAddr().String(), "error", explainHandshake(err))
+			g.warn(&g.limits.handshake, "TLS handshake failed", "remote", c.RemoteAddr().String(), "error", explainHandshake(err))
 		}
 		return err
 	}
@@ -111,9 +111,12 @@ func (c *tlsConn) handshake() error {
 	return nil
 }
 
+// tlsHint names both protocols, since the ports of Pulsar's and of Kafka's clients share a Group.
+const tlsHint = "this port needs TLS: a pulsar+ssl:// URL for Pulsar's clients, security.protocol SSL or SASL_SSL for Kafka's"
+
 func explainHandshake(err error) error {
 	if header, ok := errors.AsType[tls.RecordHeaderError](err); ok && header.Conn != nil {
-		return fmt.Errorf("%w: clients of this port need a pulsar+ssl:// URL", err)
+		return fmt.Errorf("%w: %s", err, tlsHint)
 	}
 	return err
 }

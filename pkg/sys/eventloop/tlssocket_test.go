@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -106,5 +107,23 @@ func TestTLSWritesATurnAtOnce(t *testing.T) {
 	_, err := io.ReadFull(client, got)
 	if r := <-done; err != nil || r != (result{n: len(want)}) || !bytes.Equal(got, want) || wire.writes != 1 {
 		t.Errorf("%+v in %d writes; read: %v", r, wire.writes, err)
+	}
+}
+
+func TestPlainClientIsToldOfBothProtocols(t *testing.T) {
+	for name, request := range map[string]string{
+		"Pulsar's CONNECT":    "\x00\x00\x00\x0b\x00\x00\x00\x07\x08\x02\x12\x03\x0a\x01x",
+		"Kafka's ApiVersions": "\x00\x00\x00\x0b\x00\x12\x00\x00\x00\x00\x00\x01\x00\x01x",
+	} {
+		near, far := net.Pipe()
+		go func() {
+			io.WriteString(near, request)
+			near.Close()
+		}()
+		text := explainHandshake(tls.Server(far, &tls.Config{}).Handshake()).Error()
+		far.Close()
+		if !strings.Contains(text, "pulsar+ssl:// URL for Pulsar's") || !strings.Contains(text, "SASL_SSL for Kafka's") {
+			t.Errorf("%s: %s", name, text)
+		}
 	}
 }
