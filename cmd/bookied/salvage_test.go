@@ -35,7 +35,7 @@ func TestSalvage(t *testing.T) {
 	}
 	before = sums(t, dir)
 	if _, notes, code := run(t, append(look, "--accept-loss")...); code != exitUnreadable ||
-		!strings.Contains(notes, "not what keeps the group from starting") {
+		!strings.Contains(notes, "there is nothing to salvage") {
 		t.Errorf("once more: exit code %d, %q", code, notes)
 	}
 	sameSums(t, dir, before)

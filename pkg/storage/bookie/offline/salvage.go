@@ -26,7 +26,7 @@ import (
 // Why a group is not salvaged.
 var (
 	// ErrNotStuck means that the log has lost nothing after the newest snapshot.
-	ErrNotStuck    = errors.New("its log is not what keeps the group from starting, if anything does")
+	ErrNotStuck    = errors.New("there is nothing to salvage")
 	ErrHasPeers    = errors.New("the group has other replicas")
 	errNothingLeft = errors.New("nothing is left to begin with")
 )
@@ -118,7 +118,8 @@ func (d *Dir) damagedGroup(id ledger.GroupID, snapshot uint64) (*journal.GroupIn
 	}
 	var why *journal.CorruptError
 	if !errors.As(groups[i].Damage, &why) || why.Index != 0 && why.Index <= snapshot {
-		return nil, fmt.Errorf("%w: group %d", ErrNotStuck, id)
+		return nil, fmt.Errorf("%w: the log of group %d has every record that it needs to start; bookied verify looks for other damage",
+			ErrNotStuck, id)
 	}
 	return &groups[i], nil
 }
