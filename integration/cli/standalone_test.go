@@ -266,7 +266,11 @@ func testWithPulsarsClient(t *testing.T, b broker) {
 
 	testkit.AllSucceed(t,
 		os.WriteFile(filepath.Join(b.dir, "copy.json"), []byte("\uFEFF"+b.ok("schemas", "show", "avro", "-o", "json")), 0o600))
-	b.ok("schemas", "add", "copy", "copy.json")
+	_, warning := b.run(0, "", "schemas", "add", "copy", "copy.json")
+	testkit.WantLine(t, warning, "the topic public/default/copy does not exist")
+	if _, warning := b.run(0, "", "schemas", "add", "avro", "copy.json"); warning != "" {
+		t.Errorf("for a topic that exists: %s", warning)
+	}
 	b.prints(b.ok("schemas", "show", "avro"), "schemas", "show", "copy", "0")
 	b.ok("schemas", "delete", "copy", "--yes")
 	b.fails(3, "schemas list", "schemas", "show", "copy")

@@ -149,6 +149,11 @@ func addSchema(ctx context.Context, c session.Call, topic naming.TopicName, sche
 	if err != nil {
 		return err
 	}
+	// As in Pulsar a schema may come before its topic, and scripts rely on that. More often the name is mistyped.
+	if _, err := c.Admin.Topic(ctx, topic); session.CodeOf(err) == session.NotFound {
+		c.Warn(fmt.Sprintf("the topic %s does not exist, and gets this schema when it is created; geminga schemas delete %s removes it",
+			session.Short(topic.String()), c.Args[0]))
+	}
 	done := fmt.Sprintf("The schema is version %d of %s.", version, session.Short(topic.String()))
 	return c.Show(map[string]any{"done": done, "version": version}, func() { c.Out.Line("%s", done) })
 }
