@@ -58,9 +58,13 @@ public class Services {
   record Sender<T>(Producer<T> producer, Format<T> format) {
     CompletableFuture<?> send(int n) { return producer.sendAsync(format.write().apply(n)); }
 
-    CompletableFuture<?> close() { return producer.flushAsync().thenCompose(v -> producer.closeAsync()); }
+    CompletableFuture<?> close() { return producer.flushAsync().thenComposeAsync(v -> producer.closeAsync()); }
   }
 
+  /**
+   * The client completes its futures under a producer's lock, and send takes that lock under the topic's. So whatever follows a future
+   * runs on another thread, by thenComposeAsync; else the two would deadlock.
+   */
   class Topic {
     final int index;
     final String name;
@@ -94,7 +98,7 @@ public class Services {
 
     <T> CompletableFuture<?> produce(PulsarClient client, Format<T> with) {
       return client.newProducer(with.schema()).topic(name).batchingMaxMessages(batch).batchingMaxPublishDelay(50, TimeUnit.MILLISECONDS)
-          .sendTimeout(0, TimeUnit.SECONDS).createAsync().thenCompose(producer -> {
+          .sendTimeout(0, TimeUnit.SECONDS).createAsync().thenComposeAsync(producer -> {
             Sender<?> old;
             synchronized (this) {
               old = sender;
@@ -121,7 +125,7 @@ public class Services {
                 got.set(n);
               }
             }
-          }).subscribeAsync().thenCompose(consumer -> replace(subscription, consumer));
+          }).subscribeAsync().thenComposeAsync(consumer -> replace(subscription, consumer));
     }
 
     synchronized CompletableFuture<Void> replace(String subscription, Consumer<?> consumer) {
@@ -212,7 +216,7 @@ public class Services {
     each(topics, t -> t.format == AVRO ? t.produce(client, OLD_AVRO) : t.produce(client, t.format));
     each(topics, t -> t.consume(client, t.format, LIVE, Integer.MAX_VALUE));
     each(behind, t -> t.consume(client, t.format, HALF, half));
-    each(behind, t -> t.consume(client, t.format, IDLE, 0).thenCompose(v -> t.replace(IDLE, null)));
+    each(behind, t -> t.consume(client, t.format, IDLE, 0).thenComposeAsync(v -> t.replace(IDLE, null)));
     publish(half);
     long missing = await(HALF);
     each(behind, t -> t.replace(HALF, null));
@@ -283,8 +287,8 @@ public class Services {
       case "sizes" -> { return "missing=" + missingSizes(client, Integer.parseInt(command[2])); }
       case "add" -> {
         Topic t = new Topic(topics.size() * 10 + 1);
-        t.consume(client, t.format, LIVE, Integer.MAX_VALUE).thenCompose(v -> t.consume(client, t.format, IDLE, 0))
-            .thenCompose(v -> t.replace(IDLE, null)).thenCompose(v -> t.produce(client, t.format)).thenCompose(v -> t.send()).join();
+        t.consume(client, t.format, LIVE, Integer.MAX_VALUE).thenComposeAsync(v -> t.consume(client, t.format, IDLE, 0))
+            .thenComposeAsync(v -> t.replace(IDLE, null)).thenComposeAsync(v -> t.produce(client, t.format)).thenComposeAsync(v -> t.send()).join();
         topics.add(t);
       }
       case "consumers" -> {
@@ -293,7 +297,7 @@ public class Services {
       }
       case "producers" -> {
         List<Topic> some = topics.stream().filter(t -> t.index % Integer.parseInt(command[2]) == 0).toList();
-        each(some, t -> t.produce(client, t.format).thenCompose(v -> t.send()));
+        each(some, t -> t.produce(client, t.format).thenComposeAsync(v -> t.send()));
         return "missing=" + await(LIVE);
       }
       case "check" -> {
