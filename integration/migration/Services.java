@@ -118,6 +118,9 @@ public class Services {
           .subscriptionType(subscription.equals(LIVE) ? SubscriptionType.Shared : SubscriptionType.Failover)
           .messageListener((consumer, message) -> {
             int n = with.read().applyAsInt(message.getValue());
+            if (subscription.equals(HALF) && below > half && n < half) {
+              rewound.incrementAndGet();
+            }
             if (n < below) {
               consumer.acknowledgeAsync(message);
               synchronized (got) {
@@ -151,14 +154,17 @@ public class Services {
   final Map<String, AtomicLong> again = new HashMap<>();
   final Map<String, PulsarClient> clients = new HashMap<>();
   final AtomicLong failed = new AtomicLong();
+  /** Counts what HALF gets on Geminga of the messages that it has acknowledged on Pulsar. Others come again when a bundle moves. */
+  final AtomicLong rewound = new AtomicLong();
   final ScheduledExecutorService clock = Executors.newSingleThreadScheduledExecutor();
   final String[] args;
-  final int batch;
+  final int batch, half;
   int turn;
 
   Services(String[] args) {
     this.args = args;
     batch = Integer.parseInt(args[2]);
+    half = Integer.parseInt(args[1]) / Integer.parseInt(args[0]) / 2;
     for (int i = 0; i < Integer.parseInt(args[0]); i++) {
       topics.add(new Topic(i));
     }
@@ -211,7 +217,6 @@ public class Services {
   }
 
   String fill(PulsarClient client) throws Exception {
-    int half = Integer.parseInt(args[1]) / topics.size() / 2;
     List<Topic> behind = topics.stream().filter(t -> !t.retained()).toList();
     each(topics, t -> t.format == AVRO ? t.produce(client, OLD_AVRO) : t.produce(client, t.format));
     each(topics, t -> t.consume(client, t.format, LIVE, Integer.MAX_VALUE));
@@ -305,7 +310,7 @@ public class Services {
         clock.shutdown();
         clock.awaitTermination(1, TimeUnit.MINUTES);
         each(topics, t -> t.sender.close());
-        return "missing=" + await(LIVE, HALF, IDLE, AFTER) + " failed=" + failed
+        return "missing=" + await(LIVE, HALF, IDLE, AFTER) + " failed=" + failed + " rewound=" + rewound
             + " acknowledged=" + topics.stream().mapToLong(t -> t.acknowledgedNow().cardinality()).sum()
             + " again: live=" + again.get(LIVE) + " half=" + again.get(HALF) + " idle=" + again.get(IDLE);
       }

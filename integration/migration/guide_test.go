@@ -112,7 +112,7 @@ func TestGuide(t *testing.T) {
 		persistent/acme/shop/topic-4/backlogQuotaMap?isGlobal=true => "limitSize":900000000
 		schemas/acme/shop/topic-0/schema => "version":1`)
 	result := services("check", g.fresh.URL)
-	if !strings.Contains(result, " failed=0 ") || !strings.Contains(result, " half=0 idle=0") {
+	if !strings.Contains(result, " failed=0 rewound=0 ") {
 		t.Error("a send has failed, or a subscription without consumers has not kept its position")
 	}
 }
