@@ -1,0 +1,38 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"io"
+)
+
+// ErrNotFound says that a store has answered that it has no such object. A store that cannot tell gives another error.
+var ErrNotFound = errors.New("no such object")
+
+// Object is an item of a listing.
+type Object struct {
+	Key  string
+	Size int64
+}
+
+// Store holds objects under keys whose parts are separated by slashes. Its methods block, and may be called from any goroutine.
+type Store interface {
+	// Put stores an object whole or not at all. After an error it may still appear.
+	Put(ctx context.Context, key string, data []byte) error
+	// Get reads a range of an object. A length of 0 means the whole object.
+	Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error)
+	// List returns all objects below a prefix that ends with a slash, in any order.
+	List(ctx context.Context, prefix string) ([]Object, error)
+	// Delete removes objects. One that does not exist is no error.
+	Delete(ctx context.Context, keys ...string) error
+}
+
+// ReadAll returns a whole object.
+func ReadAll(ctx context.Context, s Store, key string) ([]byte, error) {
+	body, err := s.Get(ctx, key, 0, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	return io.ReadAll(body)
+}
