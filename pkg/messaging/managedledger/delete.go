@@ -95,6 +95,16 @@ func (d *topicDeletion) loaded(item metadata.Item) {
 		}
 		d.info = info
 	}
+	loadPages(&d.env, d.key, &d.info, func(err error) {
+		if err != nil {
+			d.retry(err)
+			return
+		}
+		d.listCursors()
+	})
+}
+
+func (d *topicDeletion) listCursors() {
 	d.info.Remove(func(ledgerlist.Ledger) bool { return true })
 	d.info.DropCompacted()
 	d.env.Store.List(metadata.CursorPrefix(d.key), func(items []metadata.Item, err error) {
@@ -116,10 +126,13 @@ const maxCursorsPerTxn = metadata.MaxTxnParts - 10
 
 func (d *topicDeletion) remove(cursors []metadata.Item) {
 	txn, then := metadata.Txn{}.If(d.key, d.version), func() { d.done(nil) }
-	if len(cursors) > maxCursorsPerTxn {
-		cursors, d.info.Deleting, then = cursors[:maxCursorsPerTxn], nil, d.load
+	if len(cursors) > max(0, maxCursorsPerTxn-len(d.info.Pages)) {
+		cursors, d.info.Deleting, then = cursors[:min(len(cursors), maxCursorsPerTxn)], nil, d.load
 	} else {
 		txn = txn.Then(metadata.Delete(d.key), metadata.Delete(metadata.DedupKey(d.key)))
+		for _, last := range d.info.Pages {
+			txn = txn.Then(metadata.Delete(metadata.LedgerPageKey(d.key, last)))
+		}
 	}
 	for _, item := range cursors {
 		ledgers, err := cursor.Ledgers(item)

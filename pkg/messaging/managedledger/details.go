@@ -34,6 +34,9 @@ func (m *ManagedLedger) Details() Details {
 			ID: seg.Ref.ID, Group: seg.Ref.Group, Entries: s.Size(i), Bytes: s.Bytes(i), Closed: seg.Ref != current.ref,
 			ClosedAt: closedAt[seg.Ref.ID],
 		})
+		if seg.Copy != nil {
+			d.Ledgers[i].Copy = *seg.Copy
+		}
 	}
 	return d
 }

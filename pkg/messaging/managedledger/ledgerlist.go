@@ -10,6 +10,7 @@ import (
 	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/executor"
 )
 
@@ -72,13 +73,13 @@ func (l *ledgerList) put() {
 	info.Deleting = slices.DeleteFunc(info.Deleting, func(d ledgerlist.DeletingLedger) bool { return l.deleted[d.ID] })
 	l.addIndexes(&info)
 	executor.StopTimer(&l.timer)
-	value, err := info.Encode()
+	value, pages, err := info.Store(l.key.Name, &l.info)
 	if err != nil {
 		l.lost(err)
 		return
 	}
 	l.putting = true
-	l.key.Put(value, func(err error) {
+	l.key.PutWith(value, pages, func(err error) {
 		l.putting = false
 		if !l.state.live() {
 			return
@@ -125,5 +126,21 @@ func (l *ledgerList) deleteLedgers() {
 func (l *ledgerList) forgetDeleted() {
 	maps.DeleteFunc(l.deleted, func(id ledger.ID, done bool) bool {
 		return done && !slices.ContainsFunc(l.info.Deleting, func(d ledgerlist.DeletingLedger) bool { return d.ID == id })
+	})
+}
+
+// loadPages completes a list that has just been read. done runs on the executor, inline if the list has no pages.
+func loadPages(env *Env, key string, info *ledgerlist.Info, done func(error)) {
+	if len(info.Pages) == 0 {
+		done(nil)
+		return
+	}
+	env.Store.List(metadata.LedgerPagePrefix(key), func(items []metadata.Item, err error) {
+		env.Executor.PostFunc(func() {
+			if err == nil {
+				err = info.AddPages(key, ledgerlist.ValuesOf(items))
+			}
+			done(err)
+		})
 	})
 }

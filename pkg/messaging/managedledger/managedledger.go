@@ -71,6 +71,7 @@ func newManagedLedger(env Env, opts Options, log *slog.Logger, stored storedLog)
 	key, info := stored.key, stored.info
 	m := &ManagedLedger{env: env, opts: opts, key: key.Name, log: log}
 	m.shared = sharedlog.Log{Bookies: env.Bookies, EntryCache: env.Cache, Executor: env.Executor, Counters: &env.Metrics.Counters}
+	m.shared.Archive, m.shared.RestoredThrough = env.Archive, info.RestoredThrough()
 	m.shared.LastView.Store(math.MinInt64)
 	m.shared.Compacted.Store(info.Compacted)
 	m.cursors = cursor.NewSet(m.cursorEnv(), stored.cursors)
@@ -121,6 +122,10 @@ func (m *ManagedLedger) addIndexes(info *ledgerlist.Info) {
 	if k := m.trimmer.keeper; k != nil && k.Replication != nil {
 		info.Replication = k.Replication()
 	}
+	if r := info.Restored; r != nil && !r.Opened && m.trimmer.keeper != nil && m.trimmer.mayTrim() {
+		info.Restored, info.NextIndex = new(*r), m.trimmer.keeper.NextIndex()
+		info.Restored.Opened = true
+	}
 }
 
 // Name returns the metadata key. Any goroutine.
@@ -162,9 +167,12 @@ func (m *ManagedLedger) Terminate(done func()) {
 
 // Stats describe a managed ledger.
 type Stats struct {
-	Ledgers       int   // with entries, and the current one
-	Entries       int64 // confirmed
-	Bytes         int64 // as far as known
+	Ledgers int   // with entries, and the current one
+	Entries int64 // confirmed
+	Bytes   int64 // as far as known
+	// CopiedBytes of them are in an object store, and StoreOnlyBytes of those are not on the bookies.
+	CopiedBytes, StoreOnlyBytes int64
+
 	LastConfirmed ledger.Position
 	Current       ledger.Ref
 	Compacted     *ledgerlist.Compacted // nil: none
@@ -186,6 +194,12 @@ func (m *ManagedLedger) Stats() Stats {
 	}
 	for _, seg := range s.Segments {
 		st.Bytes += seg.Bytes + seg.Estimate
+		if seg.Copy != nil {
+			st.CopiedBytes += seg.Bytes
+		}
+		if seg.StoreOnly() {
+			st.StoreOnlyBytes += seg.Bytes
+		}
 	}
 	return st
 }

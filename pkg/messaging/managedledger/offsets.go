@@ -25,7 +25,7 @@ func (m *ManagedLedger) OffsetsInUse() bool { return m.list.info.OffsetsInUse() 
 func (m *ManagedLedger) UseOffsets(done func()) {
 	m.assertCurrent()
 	m.list.change(func(info *ledgerlist.Info) {
-		info.Offsets.InUse = info.Format == ledgerlist.FormatTransactions
+		info.Offsets.InUse = info.Format >= ledgerlist.FormatTransactions
 		if !info.Offsets.InUse {
 			info.Format = ledgerlist.FormatOffsets
 		}
@@ -61,7 +61,8 @@ func (m *ManagedLedger) BeginNumbering(earlier []byte, done func()) {
 		return
 	}
 	m.list.change(func(info *ledgerlist.Info) {
-		info.Format, info.Offsets.Numbering, info.Offsets.Earlier = ledgerlist.FormatNumbered, true, earlier
+		info.Format = max(info.Format, ledgerlist.FormatNumbered)
+		info.Offsets.Numbering, info.Offsets.Earlier = true, earlier
 	}, done)
 }
 

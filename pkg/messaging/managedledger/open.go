@@ -37,7 +37,8 @@ type opening struct {
 	lastErr error // why the last attempt failed
 
 	info        ledgerlist.Info
-	at          int // next ledger of info to look at
+	before      ledgerlist.Info // as it is stored
+	at          int             // next ledger of info to look at
 	toClose     []fencedLedger
 	created     ledger.Ref // the new ledger; kept when the opening starts again
 	maybeListed bool       // created may be in the list
@@ -123,7 +124,16 @@ func (o *opening) loaded(item metadata.Item) {
 		o.finish(nil, fmt.Errorf("%w: epoch %d, ours is %d", logerror.ErrLost, o.info.Epoch, o.env.Epoch))
 		return
 	}
-	o.fence()
+	loadPages(&o.env, o.key, &o.info, func(err error) {
+		switch {
+		case o.done == nil:
+		case err != nil:
+			o.retry("pages", err, o.load)
+		default:
+			o.before = o.info.Clone()
+			o.fence()
+		}
+	})
 }
 
 // fence learns the last entry of the next open ledger.
@@ -194,13 +204,13 @@ func (o *opening) save() {
 	o.info.DropCompacting()
 	o.summary, o.info.Summary = o.info.Summary, nil
 	o.info.DateClosed()
-	value, err := o.info.Encode()
+	value, pages, err := o.info.Store(o.key, &o.before)
 	if err != nil {
 		o.finish(nil, err)
 		return
 	}
 	o.maybeListed = true
-	o.stored.Put(value, func(err error) {
+	o.stored.PutWith(value, pages, func(err error) {
 		switch {
 		case o.done == nil:
 		case errors.Is(err, logerror.ErrConflict):
@@ -239,7 +249,7 @@ func (o *opening) build(cursors []metadata.Item) *ManagedLedger {
 	var closed []sharedlog.Segment
 	for _, l := range o.info.Ledgers {
 		if l.Closed {
-			closed = append(closed, sharedlog.Segment{Ref: l.Ref(), Entries: l.Entries, Bytes: l.Bytes})
+			closed = append(closed, sharedlog.SegmentOf(&l))
 		}
 	}
 	m.appender.startLedger(o.created, closed)

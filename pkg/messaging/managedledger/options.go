@@ -17,11 +17,14 @@ import (
 // Env holds the dependencies of a managed ledger.
 type Env struct {
 	Bookies  sharedlog.Bookies
+	Archive  sharedlog.Archive // nil: the broker has no object store
 	Store    versionedkey.Store
 	Executor *executor.Executor // the topic's
 	Cache    *entrycache.Cache  // nil: nothing is cached
 	Epoch    ledger.Epoch       // of the ownership
 	Listener Listener
+	// Paused reports that a backup is making its cut, during which nothing is trimmed. It may be nil. Any goroutine.
+	Paused func() bool
 	// FirstOffset returns that of an entry, for a log with offsets. Any goroutine.
 	FirstOffset func(payload []byte) int64
 	Logger      *slog.Logger // nil: discarded

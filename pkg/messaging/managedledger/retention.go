@@ -55,7 +55,7 @@ func (m *ManagedLedger) Trim(done func()) {
 // Roll switches to a new ledger, unless the current one is empty or the list is full.
 func (m *ManagedLedger) Roll(done func()) {
 	m.assertCurrent()
-	if m.appender.current.entries() == 0 || len(m.list.info.Ledgers) >= m.opts.MaxLedgers {
+	if m.appender.current.entries() == 0 || m.list.info.Unpaged() >= m.opts.MaxLedgers {
 		done()
 		return
 	}
@@ -98,7 +98,7 @@ const maxSegments = 1000
 
 func (t *trimmer) closeSegment() {
 	s, limit := t.shared.Snapshot(), t.segment
-	if s.End < 0 || len(s.Segments) >= maxSegments {
+	if s.End < 0 || t.list.info.Unpaged() >= maxSegments {
 		return
 	}
 	age := time.Since(t.arrivals.storedAt(ledger.Position{Ledger: s.Open().Ref.ID}))

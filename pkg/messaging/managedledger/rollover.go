@@ -93,7 +93,7 @@ func (a *appender) advance() {
 // rolloverDue reports that the current ledger has reached MaxRolloverTime, or a fraction of its size and MinRolloverTime.
 func (a *appender) rolloverDue(fraction float64) bool {
 	w := a.current
-	if w.entries() == 0 || a.roll.phase == phaseSteady && len(a.list.info.Ledgers) >= a.opts.MaxLedgers {
+	if w.entries() == 0 || a.roll.phase == phaseSteady && a.list.info.Unpaged() >= a.opts.MaxLedgers {
 		return false // empty, or the list has room for failovers only
 	}
 	if len(w.onRolled) > 0 || w.crowded.Load() {
@@ -127,7 +127,7 @@ func (a *appender) watchAge() {
 func (a *appender) prepareNext() {
 	a.roll.phase = phasePreparing
 	a.roll.attempts = 0
-	if n := len(a.list.info.Ledgers); n >= a.opts.MaxLedgers*3/4 {
+	if n := a.list.info.Unpaged(); n >= a.opts.MaxLedgers*3/4 {
 		a.env.Metrics.listNearlyFull()
 		a.log.Warn("the topic has many ledgers: from the limit on its current one grows without end", "ledgers",
 			n, "limit", a.opts.MaxLedgers)

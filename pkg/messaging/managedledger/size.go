@@ -3,6 +3,7 @@ package managedledger
 import (
 	"slices"
 
+	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
 )
@@ -52,7 +53,9 @@ func (e *sizeEstimator) sample(seg sharedlog.Segment, from, bytes int64) {
 	const sampled = 16
 	quarter := min((seg.Entries+3)/4, seg.Entries-from)
 	n := min(max(quarter, sampled), seg.Entries-from) // one read may cover several quarters of a short ledger
-	e.env.Bookies.Read(seg.Ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: sampled, Bytes: 16 << 10},
+	e.shared.Read(e.shared.Snapshot(), entrycache.Span{
+		Ledger: seg.Ref.ID, First: ledger.EntryID(from), Max: ledger.Limits{Entries: int(min(sampled, n)), Bytes: 16 << 10},
+	},
 		func(entries []ledger.Entry, err error) {
 			size := sharedlog.PayloadBytes(entries)
 			ledger.ReleaseEntries(entries)

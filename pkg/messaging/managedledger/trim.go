@@ -53,6 +53,9 @@ type trimmer struct {
 // maxDeleting bounds Info.Deleting. At the bound, trimming waits for the bookies.
 const maxDeleting = 1000
 
+// pausePoll is how often a trim that waits for a backup's cut looks whether that is over.
+const pausePoll = 50 * time.Millisecond
+
 // trim takes the ledgers that nobody needs out of the list.
 func (t *trimmer) trim() {
 	if t.putting {
@@ -72,6 +75,11 @@ func (t *trimmer) trim() {
 
 // trimBefore goes on when the readers without a cursor have said which is the first entry that they need.
 func (t *trimmer) trimBefore(read ledger.Position) {
+	if paused := t.env.Paused; paused != nil && paused() && *t.state == stateOpen {
+		t.again = true
+		t.env.after(pausePoll, t.endTrim)
+		return
+	}
 	unneeded := t.unneeded(read)
 	if len(unneeded) == 0 {
 		t.endTrim()
@@ -147,7 +155,7 @@ func (t *trimmer) unneeded(read ledger.Position) (ids []ledger.ID) {
 	for i, seg := range s.Segments[:len(s.Segments)-1] {
 		newerBytes -= seg.Bytes
 		end := s.LastOf(i)
-		if !end.Less(from) || len(ids) >= room || t.retained(end, newerBytes) {
+		if !end.Less(from) || len(ids) >= room || t.retained(end, newerBytes) || t.justRestored(end) {
 			break
 		}
 		ids = append(ids, seg.Ref.ID)
@@ -246,3 +254,16 @@ func (t *trimmer) scheduleCheck() {
 		t.scheduleCheck()
 	})
 }
+
+// restoreGrace is how long restored ledgers stay whatever the retention, so that their groups and policies can be put back first.
+const restoreGrace = time.Hour
+
+// graceEnd returns until when the ledger of an entry stays because it was restored; the zero time for another ledger.
+func (t *trimmer) graceEnd(p ledger.Position) time.Time {
+	if r := t.list.info.Restored; r != nil && p.Ledger <= r.Through && p.Ledger >= t.truncateBefore {
+		return time.UnixMilli(r.At).Add(restoreGrace)
+	}
+	return time.Time{}
+}
+
+func (t *trimmer) justRestored(p ledger.Position) bool { return time.Now().Before(t.graceEnd(p)) }

@@ -113,5 +113,9 @@ func (m *ManagedLedger) TrimDue() (time.Time, bool) {
 	if end == s.Last() {
 		wait = max(wait, t.lastKeptFor(false))
 	}
-	return m.arrivals.storedAt(end).Add(wait), true
+	due := m.arrivals.storedAt(end).Add(wait)
+	if grace := t.graceEnd(end); grace.After(due) {
+		return grace, true
+	}
+	return due, true
 }

@@ -156,3 +156,19 @@ func (v *View) Fetch(i int64, max ledger.Limits, done func([]ledger.Entry, error
 		done(entries, err)
 	})
 }
+
+// CopyOf returns the Copy of the ledger that has a position, or nil.
+func (v *View) CopyOf(p ledger.Position) *ledgerlist.Copy {
+	return v.log.Segments[v.log.Find(p.Ledger)].Copy
+}
+
+// AfterStore returns the number of the first entry from which on the bookies have all.
+func (v *View) AfterStore() int64 {
+	for i := len(v.log.Segments) - 1; i >= 0 && v.shared.Archive != nil; i-- {
+		if v.log.Segments[i].StoreOnly() {
+			n, _ := v.Find(v.log.LastOf(i).Following())
+			return n
+		}
+	}
+	return 0
+}

@@ -33,6 +33,11 @@ const (
 	ConfigCleanupPolicy  = "cleanup.policy"
 	ConfigSegmentBytes   = "segment.bytes"
 	ConfigSegmentMs      = "segment.ms"
+
+	ConfigRemoteStorage       = "remote.storage.enable"
+	ConfigRemoteCopyDisable   = "remote.log.copy.disable"
+	ConfigLocalRetentionMs    = "local.retention.ms"
+	ConfigLocalRetentionBytes = "local.retention.bytes"
 )
 
 // DefaultSegmentBytes is Kafka's.

@@ -63,17 +63,18 @@ type Policies struct {
 	AllowedClusters        []string                 `json:"allowed_clusters,omitempty"`
 	ReplicatorDispatchRate map[string]*DispatchRate `json:"replicatorDispatchRate,omitempty"`
 
+	Offload                 Offload `json:"offload_policies,omitempty"`
+	OffloadThreshold        *int64  `json:"offload_threshold,omitempty"`
+	OffloadThresholdSeconds *int64  `json:"offload_threshold_in_seconds,omitempty"`
+	OffloadDeletionLag      *int64  `json:"offload_deletion_lag_ms,omitempty"`
+
 	// These are kept and shown, and have no effect.
-	Persistence             *Persistence               `json:"persistence,omitempty"`
-	BookieAffinity          map[string]*string         `json:"bookieAffinityGroup,omitempty"`
-	AntiAffinity            string                     `json:"antiAffinityGroup,omitempty"`
-	Offload                 map[string]json.RawMessage `json:"offload_policies,omitempty"`
-	OffloadThreshold        *int64                     `json:"offload_threshold,omitempty"`
-	OffloadThresholdSeconds *int64                     `json:"offload_threshold_in_seconds,omitempty"`
-	OffloadDeletionLag      *int64                     `json:"offload_deletion_lag_ms,omitempty"`
-	SubscriptionAuthMode    string                     `json:"subscription_auth_mode,omitempty"`
-	PauseOnAckState         bool                       `json:"dispatcherPauseOnAckStatePersistentEnabled,omitempty"`
-	MetricProperties        []string                   `json:"allowed_topic_property_keys_for_metrics,omitempty"`
+	Persistence          *Persistence       `json:"persistence,omitempty"`
+	BookieAffinity       map[string]*string `json:"bookieAffinityGroup,omitempty"`
+	AntiAffinity         string             `json:"antiAffinityGroup,omitempty"`
+	SubscriptionAuthMode string             `json:"subscription_auth_mode,omitempty"`
+	PauseOnAckState      bool               `json:"dispatcherPauseOnAckStatePersistentEnabled,omitempty"`
+	MetricProperties     []string           `json:"allowed_topic_property_keys_for_metrics,omitempty"`
 }
 
 // Globals returns what a topic sets for all clusters, which may be nothing.

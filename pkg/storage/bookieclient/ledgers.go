@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"geminga/pkg/storage/ledger"
@@ -98,6 +99,18 @@ func (c *Client) Close(ref ledger.Ref, last ledger.EntryID, done func(error)) {
 		_, err := c.sender.execute(c.ctx, ref, cmd)
 		c.streams.ledgerEnded(ref)
 		done(c.orShutdown(err))
+	})
+}
+
+// LastEntry returns the last entry that a quorum has of a ledger, without fencing its writer. It asks to close the ledger beyond
+// any end, which every bookie refuses with the last entry.
+func (c *Client) LastEntry(ref ledger.Ref, done func(ledger.EntryID, error)) {
+	c.queues.add(callFence, ref.Group, func() {
+		last, err := c.sender.executeBounded(ref, &ledger.Command{Op: ledger.OpClose, Ledger: ref.ID, Last: math.MaxInt64})
+		if errors.Is(err, ledger.ErrNotNext) || errors.Is(err, ledger.ErrClosed) {
+			err = nil
+		}
+		done(last, c.orShutdown(err))
 	})
 }
 

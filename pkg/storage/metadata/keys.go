@@ -23,6 +23,7 @@ import (
 //	/namespaces/<tenant>/<namespace>
 //	/partitioned/<tenant>/<namespace>/<domain>/<topic>
 //	/topics/<tenant>/<namespace>/<domain>/<topic>     managedledger's info: the list of ledgers
+//	/ledgerpages/<tenant>/<namespace>/<domain>/<topic>/<ledger>   gzip: older ledgers of that list
 //	/cursors/<tenant>/<namespace>/<domain>/<topic>/<subscription>
 //	/dedup/<tenant>/<namespace>/<domain>/<topic>
 //	/topicpolicies/<tenant>/<namespace>/<domain>/<topic>
@@ -36,6 +37,8 @@ import (
 //	/load/bundles/<broker>                            the same with its notable bundles; the leader reads these
 //	/load/plan                                        the moves and splits that the leader has ordered last
 //	/settings/<name>                                  SettingInfo: overrides the brokers' files
+//	/stores/<name>                                    text: names the object by which brokers recognize an object store
+//	/backup/…                                         the lease, the jobs and the status of backups
 //	/kafka/grouplogs/<partition>                      managedledger's info for a log of Kafka's groups
 //	/transactions/logs/<coordinator>                  managedledger's info for the log of a transaction coordinator
 //	/kafka/groupoffsets/<partition>/<topic>           a recent copy of that log's offsets in a topic, for stats
@@ -65,6 +68,12 @@ const (
 	LeftoversPrefix   = "/leftovers/"
 	SettingsPrefix    = "/settings/"
 	PeerClientsPrefix = "/peerclients/"
+
+	LedgerPagesPrefix     = "/ledgerpages/"
+	StoresPrefix          = "/stores/"
+	BackupPrefix          = "/backup/"
+	GroupLogsPrefix       = "/kafka/grouplogs/"
+	TransactionLogsPrefix = "/transactions/logs/"
 
 	TopicPoliciesPrefix  = "/topicpolicies/"
 	SchemasPrefix        = "/schemas/"
@@ -163,6 +172,14 @@ func CursorName(key string) (string, bool) {
 		return "", false
 	}
 	return Unescape(key[strings.LastIndexByte(key, '/')+1:])
+}
+
+// LedgerPagePrefix is the prefix of a topic's LedgerPageKeys.
+func LedgerPagePrefix(topicKey string) string { return LedgerPagesPrefix + topicPart(topicKey) + "/" }
+
+// LedgerPageKey is the key of the page of a topic's list that ends with a ledger.
+func LedgerPageKey(topicKey string, last ledger.ID) string {
+	return LedgerPagePrefix(topicKey) + strconv.FormatUint(uint64(last), 10)
 }
 
 // DedupKey is the key of a topic's deduplication snapshot.

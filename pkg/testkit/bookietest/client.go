@@ -3,6 +3,7 @@ package bookietest
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
@@ -180,6 +181,16 @@ func (cl *Client) Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.Ent
 // Close closes ref at last. It waits for a group that is down.
 func (cl *Client) Close(ref ledger.Ref, last ledger.EntryID, done func(error)) {
 	cl.execute(CloseLedger, ref, ledger.Command{Op: ledger.OpClose, Last: last}, func(res ledger.Result) { done(res.Err) })
+}
+
+// LastEntry returns the last entry of ref, and changes nothing.
+func (cl *Client) LastEntry(ref ledger.Ref, done func(ledger.EntryID, error)) {
+	cl.execute(Fence, ref, ledger.Command{Op: ledger.OpClose, Last: math.MaxInt64}, func(res ledger.Result) {
+		if errors.Is(res.Err, ledger.ErrNotNext) || errors.Is(res.Err, ledger.ErrClosed) {
+			res.Err = nil
+		}
+		done(res.Last, res.Err)
+	})
 }
 
 // Delete removes ref.

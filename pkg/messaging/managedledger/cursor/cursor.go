@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
@@ -33,6 +34,8 @@ type Cursor struct {
 	stored      atomic.Pointer[ledger.Position] // the stored mark-delete position, for the trimmer; nil: unknown
 	logOnly     atomic.Bool                     // see storedInfo.LogOnly
 	markDeleted time.Time                       // when an acknowledgement last moved the mark
+
+	restored *ledgerlist.Outcomes // see Restored
 }
 
 func newCursor(set *Set, o Options) *Cursor {

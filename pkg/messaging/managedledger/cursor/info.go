@@ -25,6 +25,8 @@ type storedInfo struct {
 	Properties map[string]string `json:"properties,omitempty"`
 	// LogOnly says that the cursor has never read compacted. The records of older builds do not tell.
 	LogOnly bool `json:"logOnly,omitempty"`
+	// Restored is set while the state has notes that come from a backup.
+	Restored *ledgerlist.Outcomes `json:"restored,omitempty"`
 }
 
 // ledgers lists the cursor's ledgers that may exist.

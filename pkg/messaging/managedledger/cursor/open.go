@@ -174,6 +174,7 @@ func (o *opening) finish(err error) {
 	}
 	c.store, c.state.changes, c.properties = o.store, &o.store.changes, o.store.info.Properties
 	c.logOnly.Store(c.store.info.LogOnly)
+	c.restored = c.store.info.Restored
 	if left := c.store.info.Left; left != nil {
 		c.set.env.Owner.Discard(left.Ref())
 	}

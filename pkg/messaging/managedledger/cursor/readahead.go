@@ -55,7 +55,7 @@ func (a *readAhead) extend(want entrycache.Span, size int64, cache *entrycache.C
 // cacheFetched returns the entries that the Read takes, and leaves those read ahead in the cache. It caches the returned ones
 // too: other cursors may want them, and the dispatcher may postpone some.
 func (r *reader) cacheFetched(entries []ledger.Entry, extended bool) []ledger.Entry {
-	r.ahead.record(entries, r.shared.EntryCache)
+	r.ahead.record(entries, r.shared.CacheFor(entries[0].Position.Ledger))
 	n := len(entries)
 	if extended {
 		n = countWithin(entries, r.max)
@@ -95,7 +95,7 @@ func (r *reader) prefetch() {
 func (r *reader) prefetched(entries []ledger.Entry, err error) {
 	a := &r.ahead
 	if err == nil && !r.closed && entries[0].Position == a.next {
-		a.record(entries, r.shared.EntryCache)
+		a.record(entries, r.shared.CacheFor(a.next.Ledger))
 		r.shared.Cache(entries, 1)
 	}
 	ledger.ReleaseEntries(entries)

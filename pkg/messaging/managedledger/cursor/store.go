@@ -279,7 +279,7 @@ func (a *stateAppend) handle(err error) {
 // put stores another ledger, or the state itself, in the cursor's key, and then deletes the previous ledger.
 func (s *store) put(info storedInfo, done func()) {
 	info.Properties, info.CreatedAt, s.propertiesChanged = s.c.properties, s.info.CreatedAt, false
-	info.LogOnly = s.c.logOnly.Load()
+	info.LogOnly, info.Restored = s.c.logOnly.Load(), s.c.restored
 	value, err := info.encode()
 	if err != nil {
 		s.fail(err)

@@ -18,6 +18,8 @@ type Compacted struct {
 	// StartOffset is the first offset of all that was compacted, if any of that had offsets.
 	StartOffset int64 `json:"startOffset,omitempty"`
 	HasOffsets  bool  `json:"hasOffsets,omitempty"`
+	// Copy is set, and Group is NoGroup, if the ledger has come from a backup.
+	Copy Copy `json:"copy,omitzero"`
 }
 
 // Ref names the ledger for the bookies.
@@ -26,9 +28,10 @@ func (c *Compacted) Ref() ledger.Ref { return ledger.Ref{ID: c.ID, Group: c.Grou
 // DropCompacted moves the compacted ledger to Deleting, and that of a compaction under way.
 func (i *Info) DropCompacted() {
 	i.DropCompacting()
-	if c := i.Compacted; c != nil {
-		i.Deleting, i.Compacted = append(i.Deleting, DeletingLedger{ID: c.ID, Group: c.Group}), nil
+	if c := i.Compacted; c != nil && c.Group != NoGroup {
+		i.Deleting = append(i.Deleting, DeletingLedger{ID: c.ID, Group: c.Group})
 	}
+	i.Compacted = nil
 }
 
 // DropCompacting moves the ledger of a compaction that has not ended to Deleting.
@@ -36,4 +39,9 @@ func (i *Info) DropCompacting() {
 	if i.Compacting != (DeletingLedger{}) {
 		i.Deleting, i.Compacting = append(i.Deleting, i.Compacting), DeletingLedger{}
 	}
+}
+
+// Ledger returns it as an item of a list.
+func (c *Compacted) Ledger() Ledger {
+	return Ledger{ID: c.ID, Group: c.Group, Entries: c.Entries, Bytes: c.Bytes, Closed: true, Copy: c.Copy}
 }

@@ -50,6 +50,10 @@ type Info struct {
 	// Replication is what Keeper.Replication gave. Builds that do not know it drop it, and may then store an entry of another
 	// cluster twice.
 	Replication json.RawMessage `json:"replication,omitempty"`
+	// Pages has the id of the last ledger of each page. Ledgers lacks those in pages until AddPages has been called.
+	Pages []ledger.ID `json:"pages,omitempty"`
+	// Restored is nil unless the list has come from a backup.
+	Restored *Restored `json:"restored,omitempty"`
 	// Format is empty for a list that every build may use. Builds without this field match its name to Epoch, as JSON names are
 	// compared without case, and so refuse the list: a text is no number.
 	Format string `json:"EPOCH,omitempty"`
@@ -74,6 +78,7 @@ type Ledger struct {
 	Closed  bool           `json:"closed"`
 
 	ClosedAt int64 `json:"closedAt,omitempty"`
+	Copy     Copy  `json:"copy,omitzero"`
 }
 
 // Ref names the ledger for the bookies.
@@ -88,7 +93,7 @@ func Decode(b []byte) (Info, error) {
 	if err := json.Unmarshal(b, &info); err != nil {
 		return Info{}, fmt.Errorf("%w: ledger list: %w", logerror.ErrCorrupt, err)
 	}
-	if !slices.Contains([]string{"", FormatOffsets, FormatTransactions, FormatNumbered}, info.Format) {
+	if !slices.Contains([]string{"", FormatOffsets, FormatTransactions, FormatNumbered, FormatStores}, info.Format) {
 		return Info{}, fmt.Errorf("%w: ledger list: format %q is of a later build", logerror.ErrCorrupt, info.Format)
 	}
 	for i, l := range info.Ledgers {
@@ -139,21 +144,26 @@ func (i *Info) DropOpen(keep ledger.ID) {
 	i.Remove(func(l Ledger) bool { return !l.Closed && l.ID != keep })
 }
 
-// Trim removes closed ledgers.
+// Trim removes closed ledgers. The ids ascend.
 func (i *Info) Trim(ids []ledger.ID) {
-	i.Remove(func(l Ledger) bool { return l.Closed && slices.Contains(ids, l.ID) })
+	i.Remove(func(l Ledger) bool {
+		_, named := slices.BinarySearch(ids, l.ID)
+		return l.Closed && named
+	})
 	if i.Offsets.Numbered && i.Ledgers[0].ID >= i.Offsets.FirstLedger {
 		i.Offsets.Earlier = nil
 	}
 }
 
-// Remove moves ledgers to Deleting.
+// Remove takes ledgers out of the list, and moves those that the bookies have to Deleting.
 func (i *Info) Remove(is func(Ledger) bool) {
 	i.Ledgers = slices.DeleteFunc(i.Ledgers, func(l Ledger) bool {
 		if !is(l) {
 			return false
 		}
-		i.Deleting = append(i.Deleting, DeletingLedger{ID: l.ID, Group: l.Group})
+		if l.OnBookies() {
+			i.Deleting = append(i.Deleting, DeletingLedger{ID: l.ID, Group: l.Group})
+		}
 		return true
 	})
 }

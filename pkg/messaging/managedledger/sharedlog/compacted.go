@@ -45,7 +45,7 @@ func decodeCompactedEntry(e ledger.Entry) (k CompactedEntry, _ error) {
 // the payloads.
 func (l *Log) ReadCompacted(c *ledgerlist.Compacted, index int64, max ledger.Limits, done func([]CompactedEntry, error)) {
 	want := entrycache.Span{Ledger: c.ID, First: ledger.EntryID(index), Max: max}
-	l.Bookies.Read(c.Ref(), want.First, ledger.EntryID(c.Entries-1), max, func(entries []ledger.Entry, err error) {
+	decode := func(entries []ledger.Entry, err error) {
 		err = want.Verify(entries, err)
 		kept := make([]CompactedEntry, len(entries))
 		for i := 0; i < len(entries) && err == nil; i++ {
@@ -56,7 +56,12 @@ func (l *Log) ReadCompacted(c *ledgerlist.Compacted, index int64, max ledger.Lim
 			kept = nil
 		}
 		done(kept, err)
-	})
+	}
+	if c.Group == ledgerlist.NoGroup {
+		l.readArchive([]ledgerlist.Ledger{c.Ledger()}, want, decode)
+		return
+	}
+	l.Bookies.Read(c.Ref(), want.First, ledger.EntryID(c.Entries-1), max, decode)
 }
 
 // SearchCompacted finds the first index from low to high whose entry is at or after p. done may run inline.

@@ -18,6 +18,9 @@ type Log struct {
 	EntryCache *entrycache.Cache  // nil: nothing is cached
 	Executor   *executor.Executor // the topic's
 	Counters   *Counters
+	Archive    Archive // nil: the broker has no object store
+	// RestoredThrough is that of the list. The cache may hold another topic's entries under the ids up to it.
+	RestoredThrough ledger.ID
 
 	View      atomic.Pointer[View]
 	Compacted atomic.Pointer[ledgerlist.Compacted]
@@ -41,7 +44,7 @@ func (l *Log) ChangeClosed(id ledger.ID, change func(*Segment)) {
 
 // Lookup appends the start of a span, as far as the cache has it.
 func (l *Log) Lookup(out []ledger.Entry, want entrycache.Span) []ledger.Entry {
-	if l.EntryCache == nil {
+	if l.EntryCache == nil || want.Ledger <= l.RestoredThrough {
 		return out
 	}
 	return l.EntryCache.Lookup(out, want)
@@ -52,12 +55,17 @@ func (l *Log) LookupAt(out []ledger.Entry, ps []ledger.Position) []ledger.Entry 
 	if l.EntryCache == nil {
 		return out
 	}
+	if l.RestoredThrough != 0 {
+		if i := slices.IndexFunc(ps, func(p ledger.Position) bool { return p.Ledger <= l.RestoredThrough }); i >= 0 {
+			ps = ps[:i]
+		}
+	}
 	return l.EntryCache.LookupAt(out, ps)
 }
 
 // Cache inserts consecutive entries from the bookies, which so many readers are expected to ask for.
 func (l *Log) Cache(entries []ledger.Entry, readers int) {
-	if l.EntryCache == nil {
+	if id := entries[0].Position.Ledger; id <= l.RestoredThrough || l.CacheFor(id) == nil {
 		return
 	}
 	payloads := make([]ledger.Payload, len(entries))
@@ -67,11 +75,10 @@ func (l *Log) Cache(entries []ledger.Entry, readers int) {
 	l.EntryCache.InsertFetched(l.Executor, entries[0].Position, payloads, readers)
 }
 
-// Fetch reads a span of confirmed entries from the bookies, verifies the response, and counts a cache miss. done runs on another
+// Fetch reads a span of confirmed entries, verifies the response, and counts a cache miss. done runs on another
 // goroutine and releases the entries, also after an error.
 func (l *Log) Fetch(s Snapshot, want entrycache.Span, done func([]ledger.Entry, error)) {
-	i := s.Find(want.Ledger)
-	l.Bookies.Read(s.Segments[i].Ref, want.First, ledger.EntryID(s.Size(i)-1), want.Max, func(entries []ledger.Entry, err error) {
+	l.Read(s, want, func(entries []ledger.Entry, err error) {
 		l.countFetched(entries)
 		done(entries, want.Verify(entries, err))
 	})

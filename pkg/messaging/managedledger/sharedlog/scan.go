@@ -32,23 +32,21 @@ func (r *scan) read(from ledger.Position, n int) {
 		r.done(nil)
 		return
 	}
-	i := s.Find(from.Ledger)
 	want := entrycache.Span{Ledger: from.Ledger, First: from.Entry, Max: ledger.Limits{Entries: n, Bytes: 1 << 20}}
-	r.log.Bookies.Read(s.Segments[i].Ref, from.Entry, ledger.EntryID(s.Size(i)-1), want.Max,
-		func(entries []ledger.Entry, err error) {
-			err = want.Verify(entries, err)
-			r.exec.PostFunc(func() {
-				defer ledger.ReleaseEntries(entries)
-				switch {
-				case err != nil && !r.log.Snapshot().Exists(from): // trimmed meanwhile
-					r.read(from, n)
-				case err == nil && r.visitAll(entries):
-					r.read(entries[len(entries)-1].Position.Following(), min(8*n, 4096))
-				default:
-					r.done(err)
-				}
-			})
+	r.log.Read(s, want, func(entries []ledger.Entry, err error) {
+		err = want.Verify(entries, err)
+		r.exec.PostFunc(func() {
+			defer ledger.ReleaseEntries(entries)
+			switch {
+			case err != nil && !r.log.Snapshot().Exists(from): // trimmed meanwhile
+				r.read(from, n)
+			case err == nil && r.visitAll(entries):
+				r.read(entries[len(entries)-1].Position.Following(), min(8*n, 4096))
+			default:
+				r.done(err)
+			}
 		})
+	})
 }
 
 func (r *scan) visitAll(entries []ledger.Entry) (more bool) {

@@ -5,6 +5,7 @@ import (
 	"sort"
 	"sync/atomic"
 
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -28,11 +29,12 @@ type View struct {
 // Segment is a ledger in a logView.
 type Segment struct {
 	Ref      ledger.Ref
-	start    int64 // entries in the segments before it
-	Entries  int64 // of a closed one
-	Bytes    int64 // of a closed one, as far as known
-	Estimate int64 // instead of bytes that are not known; see EstimateSizes
-	offset   int64 // bytes and estimates of the segments before it
+	start    int64            // entries in the segments before it
+	Entries  int64            // of a closed one
+	Bytes    int64            // of a closed one, as far as known
+	Estimate int64            // instead of bytes that are not known; see EstimateSizes
+	Copy     *ledgerlist.Copy // nil: no object store has it
+	offset   int64            // bytes and estimates of the segments before it
 }
 
 // NewView returns the view of closed ledgers and an open one, whose last entry is in confirmed.
@@ -69,10 +71,13 @@ func (v *View) withClosed(closed []Segment) *View {
 	return next
 }
 
-// Without returns a view without some of the closed segments.
+// Without returns a view without some of the closed segments. The ids ascend.
 func (v *View) Without(ids []ledger.ID) *View {
 	closed := slices.Clone(v.Segments[:len(v.Segments)-1])
-	return v.withClosed(slices.DeleteFunc(closed, func(s Segment) bool { return slices.Contains(ids, s.Ref.ID) }))
+	return v.withClosed(slices.DeleteFunc(closed, func(s Segment) bool {
+		_, named := slices.BinarySearch(ids, s.Ref.ID)
+		return named
+	}))
 }
 
 // LastConfirmed returns the last readable entry.

@@ -30,6 +30,7 @@ type Key struct {
 	PutAt    int64 // Unix milliseconds
 
 	value   []byte // being put; nil: being deleted
+	others  []metadata.Operation
 	done    func(error)
 	retries int
 	stopped bool
@@ -44,8 +45,11 @@ const (
 func Backoff(n int) time.Duration { return min(retryFirst<<min(n, 20), retryMax) }
 
 // Put writes the value; only one put may be under way. done gets nil, errConflict, or an error that no retry can fix.
-func (k *Key) Put(value []byte, done func(error)) {
-	k.value, k.done, k.retries = value, done, 0
+func (k *Key) Put(value []byte, done func(error)) { k.PutWith(value, nil, done) }
+
+// PutWith is Put in one transaction with operations on other keys.
+func (k *Key) PutWith(value []byte, others []metadata.Operation, done func(error)) {
+	k.value, k.others, k.done, k.retries = value, others, done, 0
 	k.PutAt = time.Now().UnixMilli()
 	k.commit()
 }
@@ -64,7 +68,7 @@ func (k *Key) commit() {
 	if k.value == nil {
 		op = metadata.Delete(k.Name)
 	}
-	txn := metadata.Txn{}.If(k.Name, k.Version).Then(op)
+	txn := metadata.Txn{}.If(k.Name, k.Version).Then(op).Then(k.others...)
 	k.Store.Commit(txn, func(out metadata.Outcome, err error) {
 		k.Executor.PostFunc(func() { k.committed(out, err) })
 	})
@@ -123,7 +127,7 @@ func (k *Key) retry(step func()) {
 
 func (k *Key) finish(err error) {
 	if done := k.done; done != nil {
-		k.done, k.value = nil, nil
+		k.done, k.value, k.others = nil, nil, nil
 		done(err)
 	}
 }
