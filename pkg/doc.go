@@ -29,10 +29,10 @@
 //	frontend    the protocols of clients, which do not know each other: pulsar, kafka, and on HTTP admin, websocket, restproducer, console
 //	broker      the core that they share; its doc.go lists the parts
 //	messaging   topics and their logs; names, stored entries and frames; policies, schemas, compaction; Kafka's batches, offsets and readers;
-//	            a topic's part in transactions and replication
+//	            a topic's part in transactions and replication; ledgers in object stores (archive), and when they go there (offload)
 //	remote      what reaches a cluster from outside: our clients of Pulsar's protocol (client) and REST (adminclient), the copy of an
 //	            entry for another cluster (entrycopy), and the move from a Pulsar (migration, verification)
-//	storage     bookies, their journal and their client; the state machines of ledgers and of the metadata
+//	storage     bookies, their journal and their client; the state machines of ledgers and of the metadata; object stores
 //	security    who a client is (auth), what its role may do (authz), which pages may ask (origin), TLS (certs), and mutual TLS between the daemons (mtls)
 //	cli         the commands of geminga, which link nothing of brokers or bookies
 //	observe     health checks, metrics, traces and their export

@@ -26,10 +26,23 @@ type rules struct {
 
 var layout = map[string]rules{
 	"broker": {
-		"auth authz balancer catalog entrycache entryformat eventloop groupoffsets ingress lifecycle managedledger metadata " +
-			"metastore naming ownership peerclients policy refusal replicator schema serving sharedlog stats sweep topic tracing " +
-			"transactions txn versionedkey", true, true,
+		"auth authz backup balancer catalog entrycache entryformat eventloop gate groupoffsets ingress ledger lifecycle " +
+			"managedledger metadata metastore naming ownership peerclients policy refusal replicator schema serving sharedlog " +
+			"stats sweep tiering topic tracing transactions txn versionedkey", true, true,
 	},
+	"broker/backup": {
+		"archive cut gate jobs ledger ledgerlist manifest metadata metastore naming objectstore restore sharedlog tiering", true, true,
+	},
+	"broker/backup/cut": {
+		"archive cursor groupoffsets jobs ledger ledgerlist manifest metadata metastore naming schema statelog topic txnstate", false, true,
+	},
+	"broker/backup/gate":     {"ledger metadata sharedlog versionedkey", false, true},
+	"broker/backup/manifest": {"archive ledger ledgerlist objectstore", false, false},
+	"broker/backup/restore":  {"catalog cursor cut ledgerlist manifest metadata naming schema topic txnstate", false, false},
+	"broker/tiering": {
+		"archive jobs ledger ledgerlist metadata metastore objectstore offload policy sharedlog", false, true,
+	},
+
 	"broker/balance":  {"", false, false},
 	"broker/balancer": {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
 	"broker/catalog": {
@@ -48,9 +61,9 @@ var layout = map[string]rules{
 			"pulsarpb refusal replication schema series serving subscription topic topicstats", true, true,
 	},
 	"broker/serving": {
-		"auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkareaders ledger lifecycle " +
-			"logerror managedledger metastore naming numbering offsetlog ownership policy pulsarpb ratelimit refusal replication schema " +
-			"series sharedlog subscription topic topicstats txn txnbuffer", true, true,
+		"archive auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkareaders " +
+			"ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload offsetlog ownership policy " +
+			"pulsarpb ratelimit refusal replication schema series sharedlog subscription tiering topic topicstats txn txnbuffer", true, true,
 	},
 	"broker/stats": {
 		"auth balance balancer entrycache executor ingress kafkareaders managedledger metadata naming ownership schema series " +
@@ -63,7 +76,8 @@ var layout = map[string]rules{
 
 	"broker/peerclients": {"metadata metastore", true, true},
 
-	"cli":          {"configs groups manage messages migrate monitor policies regions session", false, false},
+	"cli":          {"backups configs groups manage messages migrate monitor policies regions session", false, false},
+	"cli/backups":  {"adminclient session terminal units", false, true},
 	"cli/brokers":  {"adminclient client contexts naming session", false, false},
 	"cli/configs":  {"adminclient naming session", false, false},
 	"cli/groups":   {"adminclient session terminal units", false, false},
@@ -79,13 +93,13 @@ var layout = map[string]rules{
 	"cli/units":    {"", false, false},
 
 	"frontend/admin": {
-		"auth authz balancer broker browse catalog entryformat health inventory jobs kafkaadmin kafkagroups ledger lifecycle " +
-			"managedledger naming origin overview ownership policy refusal replication replicator schema serving stats subscription " +
-			"textfile topic topicstats transactions txn txnstate", true, false,
+		"auth authz backup balancer broker browse catalog entryformat health inventory jobs kafkaadmin kafkagroups ledger " +
+			"lifecycle managedledger manifest naming offload origin overview ownership policy refusal replication replicator " +
+			"restore schema serving stats subscription textfile tiering topic topicstats transactions txn txnstate", true, false,
 	},
 	"broker/transactions": {
-		"auth authz catalog jobs lifecycle naming ownership recordcodec series sharedlog statelog txn txnstate versionedkey",
-		true, true,
+		"auth authz catalog jobs lifecycle metadata naming ownership recordcodec series sharedlog statelog txn txnstate " +
+			"versionedkey", true, true,
 	},
 	"broker/transactions/txnstate": {"recordcodec", false, false},
 
@@ -103,7 +117,9 @@ var layout = map[string]rules{
 			"lifecycle logerror metadata metastore naming offsetlog operate ownership policy refusal schema serving statelog topic " +
 			"topicconfig transactions txn txnbuffer txnstate", true, true,
 	},
-	"frontend/kafka/coordinator": {"authz group groupoffsets kafkareaders metadata statelog versionedkey", true, true},
+	"frontend/kafka/coordinator": {
+		"authz backup group groupoffsets kafkareaders manifest metadata statelog versionedkey", true, true,
+	},
 	"frontend/kafka/group":       {"recordcodec", false, false},
 	"frontend/kafka/operate":     {"auth authz catalog coordinator group kafkaadmin naming policy topicconfig", false, false},
 	"frontend/kafka/topicconfig": {"kafkabatch policy", false, false},
@@ -115,6 +131,8 @@ var layout = map[string]rules{
 	"frontend/restproducer": {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
 	"frontend/websocket":    {"auth authz client gateway health naming pulsarpb", true, true},
 
+	"messaging/archive":     {"entrycache entryformat kafkabatch ledger ledgerlist objectstore", true, true},
+	"messaging/offload":     {"ledger ledgerlist policy", false, false},
 	"messaging/compaction":  {"entryformat kafkabatch ledger pulsarpb", false, false},
 	"messaging/entryformat": {"protoscan pulsarpb", false, false},
 	"messaging/idempotence": {"", false, false},
@@ -126,7 +144,7 @@ var layout = map[string]rules{
 		"entrycache executor invariant ledger ledgerlist logerror metadata naming sharedlog versionedkey", false, false,
 	},
 	"messaging/managedledger/entrycache":   {"executor ledger logerror", false, true},
-	"messaging/managedledger/ledgerlist":   {"ledger logerror", false, false},
+	"messaging/managedledger/ledgerlist":   {"ledger logerror metadata", false, false},
 	"messaging/managedledger/logerror":     {"ledger", false, false},
 	"messaging/managedledger/sharedlog":    {"entrycache executor ledger ledgerlist logerror series tracing", false, true},
 	"messaging/managedledger/versionedkey": {"executor ledger logerror metadata", false, false},
@@ -153,8 +171,8 @@ var layout = map[string]rules{
 	"messaging/topicstats": {"cursor kafkareaders managedledger naming replication series txn", false, false},
 	"messaging/topic": {
 		"bounds cursor dedup entryformat executor idempotence invariant kafkabatch kafkareaders ledger ledgerlist logerror " +
-			"managedledger metadata naming numbering offsetlog participant pulsarpb ratelimit refusal replication ring series sharedbuf " +
-			"subscription topicstats tracing txn txnbuffer", false, false,
+			"managedledger metadata naming numbering offload offsetlog participant pulsarpb ratelimit refusal replication ring " +
+			"series sharedbuf subscription topicstats tracing txn txnbuffer", false, false,
 	},
 	"messaging/txn":         {"", false, false},
 	"messaging/txnbuffer":   {"ledger txn", false, true},
@@ -211,6 +229,7 @@ var layout = map[string]rules{
 	"storage/journal":         {"series sharedbuf vfs", true, true},
 	"storage/ledger":          {"invariant", false, false},
 	"storage/metadata":        {"invariant ledger", false, false},
+	"storage/objectstore":     {"", false, false},
 	"storage/vfs":             {"", true, true},
 
 	"sys/cluster":     {"clusteruuid textfile", true, true},
@@ -246,6 +265,7 @@ var layout = map[string]rules{
 	"model":               {"", false, false},
 	"testkit/otlptest":    {"", false, true},
 	"testkit/simdisk":     {"vfs", false, true},
+	"testkit/storetest":   {"objectstore", false, true},
 	"testkit/storagetest": {"journal ledger lifetime vfs", true, true},
 }
 

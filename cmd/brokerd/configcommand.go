@@ -10,13 +10,15 @@ import (
 )
 
 func configCommand(_ context.Context, args []string) error {
-	_, set, _, report, err := brokerconf.Parse("brokerd config", args)
+	conf, set, _, report, err := brokerconf.Parse("brokerd config", args)
 	if err != nil {
 		return err
 	}
 	if err := set.Print(os.Stdout); err != nil {
 		return err
 	}
-	report.Log(slog.New(slog.NewTextHandler(os.Stderr, nil)), "brokerd")
+	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
+	report.Log(log, "brokerd")
+	conf.WarnOfOffloadDriver(log)
 	return nil
 }

@@ -73,7 +73,7 @@ func (s *server) openGossip() error {
 func (s *server) gossipOptions() cluster.Options {
 	return cluster.Options{
 		Name: s.broker.Self().ID, Role: cluster.Broker, Cluster: s.client.ClusterID(), UUID: &s.uuid,
-		Services:  membership.Services(s.broker.Self(), s.conf.WebURL(), s.conf.InternalURL("https")),
+		Services:  membership.Services(s.broker.Self(), s.conf.WebURL(), s.conf.InternalURL("https"), s.broker.Stores != nil),
 		Bind:      s.conf.Address(s.conf.Gossip),
 		Advertise: s.conf.GossipAdvertise(),
 		Join:      s.conf.Join, SecretKey: []byte(s.conf.GossipKey), Keyring: s.conf.Links.Keyring(),

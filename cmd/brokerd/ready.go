@@ -63,7 +63,7 @@ func (s *server) awaitWritable(ctx context.Context) error {
 }
 
 func (s *server) warnings() []string {
-	all := s.client.Storage().Warnings()
+	all := append(s.client.Storage().Warnings(), s.broker.Stores.Warnings()...)
 	for _, b := range s.bookies {
 		if err := b.Unreadable(); err != nil {
 			all = append(all, b.BookieID()+": "+err.Error())

@@ -137,7 +137,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	o.Authenticator, o.Transactions.Peers = s.authenticator, s.peers
 	o.Replication.Credentials, o.Replication.TLSFiles = s.credentials, s.conf.TLS.Client.Options()
 	o.Bookies, o.Store, o.Watch = s.client, &checkedStore{Client: s.client}, s.client.Watch
-	o.CommitTime = s.client.CommitTime
+	o.CommitTime, o.LastEntry = s.client.CommitTime, s.client.LastEntry
 	o.Standalone = s.standalone()
 	if !o.Standalone {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
@@ -148,6 +148,9 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 		o.Limits.Connections = connectionLimit(files, asked)
 		s.log.Info("clients may have as many connections as leave descriptors for others",
 			"connections", o.Limits.Connections, "brokerMaxConnections", asked, "openFiles", files)
+	}
+	if err := s.addStores(&o); err != nil {
+		return err
 	}
 	s.broker, err = broker.Open(ctx, o, s.frontends(front)...)
 	if err != nil {
@@ -267,3 +270,13 @@ func (s *server) close() error {
 
 var errNoBookies = errors.New(
 	"run needs the setting metadataStoreUrl=bookied:host:port,…; to try things out use brokerd standalone")
+
+func (s *server) addStores(o *broker.Options) error {
+	s.conf.WarnOfOffloadDriver(s.log)
+	o.Tiering.BrokersWithout = s.members.WithoutStores
+	err := s.conf.AddStores(o)
+	for _, store := range o.Tiering.Stores {
+		s.log.Info("object store", "name", store.Name, "address", store.Address.String())
+	}
+	return err
+}

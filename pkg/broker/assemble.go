@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"geminga/pkg/broker/backup"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
@@ -13,6 +14,7 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
+	"geminga/pkg/broker/tiering"
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
@@ -29,6 +31,9 @@ func (s *Server) assemble() (err error) {
 	s.Metadata = metastore.New(calls.Measure(o.Store), o.Watch, s.Lifecycle)
 	s.Settings = &DynamicConfig{meta: s.Metadata, own: o.Settings, log: s.log, reconfigure: s.Reconfigure}
 	if err := s.Settings.open(); err != nil {
+		return err
+	}
+	if err := s.assembleStores(); err != nil {
 		return err
 	}
 	s.Catalog = catalog.New(s.catalogOptions(calls.SchemaCall), s.Metadata, s.Lifecycle)
@@ -68,6 +73,28 @@ func (s *Server) assemble() (err error) {
 	return err
 }
 
+func (s *Server) assembleStores() (err error) {
+	o := s.Options
+	s.Bookies = o.Bookies
+	s.Stores, err = tiering.New(o.Tiering, tiering.Env{
+		Bookies: o.Bookies, Metadata: s.Metadata, Logger: s.log, MeterProvider: o.MeterProvider,
+	})
+	if s.Stores == nil || err != nil {
+		return err
+	}
+	s.Bookies = s.gate.Guard(o.Bookies, s.Metadata.Async)
+	s.Backups, err = backup.New(o.Backup, backup.Env{
+		Stores: s.Stores, Metadata: s.Metadata, Gate: &s.gate, Bookies: o.Bookies, LastEntry: o.LastEntry, ClusterName: o.ClusterName,
+		Logger: s.log, MeterProvider: o.MeterProvider,
+		IsLeader: func() bool { return s.Owners.Brokers.Leader().ID == o.ID },
+		Locate: func(ctx context.Context, name naming.TopicName) error {
+			_, err := s.Owners.Lookups.Locate(ctx, name, true)
+			return err
+		},
+	})
+	return err
+}
+
 func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 	o := s.Options
 	return catalog.Options{
@@ -75,7 +102,8 @@ func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 		MaxMessageSize: o.MaxMessageSize,
 		Deduplication:  o.Topic.Dedup.Enabled, Rules: o.Rules, Policies: o.Policies, Schemas: o.Schemas,
 		Authorization: o.Authorization, Logger: s.log, SchemaObserver: observer,
-		Retention: serving.RetentionOf(o.Ledger),
+		Retention:    serving.RetentionOf(o.Ledger),
+		CheckOffload: s.Stores.CheckPolicy,
 
 		IsLoaded:           func(name naming.TopicName) bool { return s.Topics.Serving(name.String()) != nil },
 		Loaded:             func() []string { return s.Topics.Names() },
@@ -110,7 +138,8 @@ func (s *Server) ownershipOptions() ownership.Options {
 func (s *Server) transactionsEnv() transactions.Env {
 	o := s.Options
 	return transactions.Env{
-		Bookies: o.Bookies, Store: s.Metadata.Async, Catalog: s.Catalog, Owners: s.Owners, Life: s.Lifecycle, PeerTLS: o.PeerTLS,
+		Bookies: s.Bookies, Archive: s.Stores.Reader(), Paused: s.gate.Paused,
+		Store: s.Metadata.Async, Catalog: s.Catalog, Owners: s.Owners, Life: s.Lifecycle, PeerTLS: o.PeerTLS,
 		Logger: s.log, MeterProvider: o.MeterProvider,
 
 		EndInTopic: func(ctx context.Context, name naming.TopicName, subscription string, e txn.End) error {
@@ -127,7 +156,8 @@ func (s *Server) servingOptions() serving.Options {
 	}
 	return serving.Options{
 		ClusterName: o.ClusterName, Loops: o.Loops, ExecutorThreads: o.ExecutorThreads, DynamicOptions: o.ofTopics(),
-		Compaction: o.Compaction, Ledger: o.Ledger, Cache: o.Cache, Bookies: o.Bookies, Logger: s.log, MeterProvider: o.MeterProvider,
+		Compaction: o.Compaction, Ledger: o.Ledger, Cache: o.Cache, Bookies: s.Bookies, Logger: s.log, MeterProvider: o.MeterProvider,
+		Stores: s.Stores, Paused: s.gate.Paused,
 		MaxMessageSize: o.MaxMessageSize,
 
 		Verify:           verify,

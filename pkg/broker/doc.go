@@ -9,11 +9,13 @@
 //	ownership   who owns a bundle; lookups; addresses
 //	membership  which other brokers live, by gossip and by their ports
 //	groupoffsets  brings the offsets of Kafka's groups from their coordinators to the topics' owners
+//	tiering     the object stores, and uploads to them
 //	serving     open topics; admits producers and consumers; applies policies
 //	gateway     a client inside the broker, for the front ends that serve any topic
 //	replicator  sends messages and positions to other clusters; peerclients tells a Pulsar's replicators from clients
 //	statelog    state machines that move and are fenced like topics
 //	transactions  their coordinators
+//	backup      takes and restores backups; deletes the objects that nothing needs
 //	kafkaadmin  what the admin REST may ask of the front end for Kafka
 //	sweep       policies and backlogs of closed topics
 //	balancer    load reports, moves and splits

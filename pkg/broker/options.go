@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	"geminga/pkg/broker/backup"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
@@ -23,6 +24,7 @@ import (
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
+	"geminga/pkg/broker/tiering"
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
@@ -36,6 +38,7 @@ import (
 	"geminga/pkg/observe/tracing"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
 )
 
@@ -64,6 +67,8 @@ type Options struct {
 	Store   versionedkey.Store
 	Watch   metastore.Watch   // nil: owner records are not watched; a lost topic is noticed by its next write
 	Members ownership.Members // nil: this broker is alone
+	// LastEntry is that of bookieclient.Client. A broker with an object store needs it, and Watch.
+	LastEntry func(ledger.Ref, func(ledger.EntryID, error))
 	// CommitTime tells how long Bookies take for an append; nil: no time.
 	CommitTime func() time.Duration
 	// TopicsAt asks another broker for its NonPersistentTopicsHere; nil: others are not asked.
@@ -96,6 +101,8 @@ type Options struct {
 
 	Replication  replicator.Options
 	Transactions transactions.Options
+	Tiering      tiering.Options
+	Backup       backup.Options
 
 	Topic  topic.Options
 	Ledger managedledger.Options
@@ -138,6 +145,9 @@ func (o *Options) EnsureDefaults() {
 func (o *Options) Validate() error {
 	if o.Bookies == nil || o.Store == nil {
 		return errors.Join(errors.New("bookies and metadata store are needed"), o.CheckSettings())
+	}
+	if len(o.Tiering.Stores) > 0 && (o.Watch == nil || o.LastEntry == nil) {
+		return errors.New("an object store needs Watch and LastEntry")
 	}
 	return o.CheckSettings()
 }

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"sync"
 
+	"geminga/pkg/broker/backup"
+	"geminga/pkg/broker/backup/gate"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/groupoffsets"
@@ -19,7 +21,9 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
+	"geminga/pkg/broker/tiering"
 	"geminga/pkg/broker/transactions"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -40,6 +44,11 @@ type Core struct {
 	Replicators  *replicator.Manager
 	PeerClients  *peerclients.Table
 	Transactions *transactions.Service // nil: they are off
+
+	Stores  *tiering.Stores // nil: there are none
+	Backups *backup.Service // nil: there is no store
+	// Bookies are those of the options, except that they keep what a running backup has to read.
+	Bookies sharedlog.Bookies
 }
 
 // Frontend serves clients in one protocol.
@@ -54,6 +63,7 @@ type Server struct {
 	log        *slog.Logger
 	stop       context.CancelFunc
 	background sync.WaitGroup
+	gate       gate.Gate
 	inForce    ingress.Admission // see Reconfigure
 }
 
@@ -86,6 +96,10 @@ func (s *Server) start() {
 	s.background.Go(func() { s.Owners.Listeners.StoreListeners(ctx) })
 	if s.Transactions != nil {
 		s.background.Go(s.Transactions.Run)
+	}
+	if s.Backups != nil {
+		s.Options.Watch(ctx, metadata.BackupPrefix, s.Backups.Changed)
+		s.background.Go(s.Backups.Run)
 	}
 	s.Balancer.Start(&s.background)
 	if watch := s.Options.Watch; watch != nil {

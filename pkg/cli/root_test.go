@@ -74,6 +74,10 @@ func TestMistakesSayWhatToDo(t *testing.T) {
 		"configs set t retention.ms":    "NAME=VALUE",
 		"topics create t --retention 7": "no duration",
 		"tail t --offset -1":            "whole number from 0",
+		"restore":                       "BACKUP is missing",
+		"restore b --topic=":            "--topic is empty",
+		"restore b --namespace=":        "--namespace is empty",
+		"backup lst":                    "Did you mean geminga backup list?",
 		"contexts add c":                "give --url",
 		"contexts list --nope":          "unknown flag",
 	} {

@@ -13,6 +13,7 @@
 //	rules_test.go    what readers are owed, and which rule takes what away
 //	steps_test.go    the random operations
 //	world_test.go    the broker, its crashes, and time
+//	stores_test.go   offloading, backups, and the loss of all disks
 //	kafka_test.go    Kafka's producers and consumers
 //	pulsar_test.go   Pulsar's
 //

@@ -17,7 +17,7 @@ const maxTopics, maxReaders = 3, 4
 func (w *world) step() {
 	t := pick(w, w.topics...)
 	p := pick(w, t.partitions...)
-	switch n := w.random.IntN(100); {
+	switch n := w.random.IntN(104); {
 	case n < 36:
 		w.produce(p, nil)
 	case n < 42:
@@ -42,8 +42,10 @@ func (w *world) step() {
 		w.changePolicy(t)
 	case n < 97:
 		w.deleteSome(p)
-	default:
+	case n < 100:
 		w.createTopic()
+	default:
+		w.stepWithStore()
 	}
 }
 
@@ -134,11 +136,15 @@ func (w *world) endTransaction() {
 func (w *world) takeBreak() {
 	d := pick(w, 30*time.Minute, 2*time.Hour, 2*time.Hour, 6*time.Hour, 6*time.Hour, 6*time.Hour, day, day, 3*day)
 	w.note("pause for %v", d)
+	w.abortAll()
+	w.pause(d)
+}
+
+func (w *world) abortAll() {
 	for _, txn := range w.transactions {
 		txn.outcome = aborted
 	}
 	w.transactions = nil
-	w.pause(d)
 }
 
 func (w *world) read(t *topic) {

@@ -14,11 +14,13 @@ import (
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/frontend/kafka"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offload"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/kafkatest"
 	"geminga/pkg/testkit/seeds"
+	"geminga/pkg/testkit/storetest"
 )
 
 const (
@@ -58,6 +60,9 @@ type world struct {
 	broker  *brokertest.Broker
 	kafka   *kafka.Frontend // nil while the listener is off
 
+	objects    storetest.Store
+	offloading offload.Defaults
+
 	brokerKeepsForEver bool
 	namespaceRetention time.Duration // 0: none
 	topics             []*topic
@@ -66,10 +71,10 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
-	w := &world{
-		t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now(), bookies: bookietest.New(bookietest.Options{Groups: 1}),
-	}
-	t.Cleanup(w.bookies.Close)
+	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now()}
+	t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // until what a crash has left waiting gives up
+	w.newBookies()
+	w.chooseOffloading()
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log("the steps were:\n" + strings.Join(w.history, "\n"))
@@ -114,7 +119,8 @@ func (w *world) start(listener bool) {
 		w.kafka = kafka.New(o)
 	}
 	w.broker = brokertest.StartOn(w.t, w.bookies, brokertest.InBubble, func(o *brokertest.Options) {
-		o.Bookies, o.Store, o.Watch = w.client, w.client, w.client.Watch
+		o.Bookies, o.Store, o.Watch, o.LastEntry = w.client, w.client, w.client.Watch, w.client.LastEntry
+		o.Tiering, o.Backup.Retention, o.Backup.CollectInterval = w.tiering(), day, 2*time.Hour
 		o.Standalone, o.Transactions.Enabled, o.Cache.CopyEntries = true, true, true
 		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime, o.Ledger.RetentionCheckInterval = 3, time.Nanosecond, check
 		o.Rules.DeleteInactive, o.Rules.InactiveCheck, o.Rules.SweepInterval = true, check, check

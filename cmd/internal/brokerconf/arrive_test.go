@@ -20,6 +20,10 @@ func TestSettingsArrive(t *testing.T) {
 		"pprofEnabled", "standaloneBookies", "webServicePort", "adaptiveProcessorsEnabled",
 		"kafkaListeners", "kafkaAdvertisedListeners", "kafkaProtocolMap", "kafkaTenant", "kafkaNamespace",
 		"kafkaDefaultReplicationFactor",
+		"managedLedgerOffloadDriver", "managedLedgerOffloadBucket", "fileSystemURI", "s3ManagedLedgerOffloadBucket",
+		"s3ManagedLedgerOffloadRegion", "s3ManagedLedgerOffloadServiceEndpoint", "s3ManagedLedgerOffloadCredentialId",
+		"s3ManagedLedgerOffloadCredentialSecret", "objectStoreCloudRoleEnabled", "objectStores", "objectStoreCacheSizeMB",
+		"backupRetentionHours",
 	}
 	others := map[string]string{ // than the default, where it is neither a number nor a truth
 		"allowAutoTopicCreationType": "partitioned", "brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up",
@@ -35,6 +39,7 @@ func TestSettingsArrive(t *testing.T) {
 		"webSocketServiceEnabled": "true",
 		"kafkaListeners":          "PLAINTEXT://:7", "kafkaAdvertisedListeners": "PLAINTEXT://b:7", "kafkaProtocolMap": "IN:SSL",
 		"advertisedListeners": "outside:pulsar://127.0.0.9:1", "bindAddresses": "outside:pulsar://127.0.0.9:1",
+		"objectStores": "a=file:///a", "backupStore": "a",
 	}
 	const listener = "--set=advertisedListeners=outside:pulsar://127.0.0.8:1" // for bindAddresses
 	tlsFiles := "--set=tlsCertificateFilePath=c --set=tlsKeyFilePath=k --set=tlsTrustCertsFilePath=t"
@@ -43,6 +48,8 @@ func TestSettingsArrive(t *testing.T) {
 		"tlsEnabled":                           tlsFiles + " --set=webServicePortTls=1",
 		"tlsRequireTrustedClientCertOnConnect": tlsFiles + " --set=webServicePortTls=1",
 		"tokenSettingPrefix":                   "--conf=testdata/token-prefix.conf",
+		"backupStore":                          "--set=objectStores=a=file:///a",
+		"backupIntervalSeconds":                "--set=objectStores=a=file:///a",
 	}
 	for name, def := range new(Config).register().Values() {
 		base := append(strings.Fields(needs[name]), listener)

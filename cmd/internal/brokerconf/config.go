@@ -57,6 +57,7 @@ type Config struct {
 	journalTimeout                 time.Duration
 	policies                       policySettings
 	backlog                        backlogSettings
+	stores                         storeSettings
 	pulsar                         pulsar.Options
 	loaded                         *settings.Set // that all of this comes from
 }
@@ -94,6 +95,7 @@ func (c *Config) register() *settings.Set {
 	c.registerSchemas(s)
 	c.registerMetrics(s)
 	c.registerStorage(s)
+	c.registerStores(s)
 	s.String(&c.Log.Level, "logLevel", "info", "debug, info, warn or error")
 	s.String(&c.Log.Format, "logFormat", "text", "text or json")
 	return s
@@ -211,7 +213,7 @@ func (c *Config) check() error {
 	if err := settings.CheckAdvertised(c.advertised); err != nil {
 		return err
 	}
-	if err := errors.Join(c.checkTLS(), c.checkBinds(), c.Links.Check()); err != nil {
+	if err := errors.Join(c.checkTLS(), c.checkBinds(), c.Links.Check(), c.checkStores()); err != nil {
 		return err
 	}
 	if _, err := c.OriginGuard(); err != nil {

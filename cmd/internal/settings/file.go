@@ -44,7 +44,7 @@ func (l *loading) doubtLines(lines []line) {
 			continue
 		}
 		shown := g.name + "=" + g.value
-		if st.secret {
+		if st.hides(g.value) {
 			shown = g.name + "=" + masked
 		}
 		switch {

@@ -41,6 +41,7 @@ type Setting struct {
 	unit      string
 	dynamic   bool
 	secret    bool
+	urls      bool
 	keepEmpty bool
 	value     string
 	source    string   // fromDefault, or where the value came from
@@ -66,6 +67,13 @@ func (st *Setting) Secret() *Setting {
 	return st
 }
 
+// URLs says that the value has URLs, into which people put passwords by mistake. With an @ it is hidden like a secret. The errors
+// of its parser are shown, and so must not repeat it.
+func (st *Setting) URLs() *Setting {
+	st.urls = true
+	return st
+}
+
 // KeepEmpty says that an empty value is parsed as it is, instead of standing for the default.
 func (st *Setting) KeepEmpty() *Setting {
 	st.keepEmpty = true
@@ -75,9 +83,13 @@ func (st *Setting) KeepEmpty() *Setting {
 // masked is shown instead of a secret.
 const masked = "*****"
 
+func (st *Setting) hides(value string) bool {
+	return st.secret && value != "" || st.urls && strings.Contains(value, "@")
+}
+
 // shown is the value as others may see it.
 func (st *Setting) shown() string {
-	if st.secret && st.value != "" {
+	if st.hides(st.value) {
 		return masked
 	}
 	return st.value
@@ -249,7 +261,7 @@ func (s *Set) Print(to io.Writer) error {
 			facts += ", now from: " + st.source
 		}
 		hide := ""
-		if st.secret && st.value != "" {
+		if st.hides(st.value) {
 			hide = "# "
 		}
 		fmt.Fprintf(w, "# %s\n# %s\n%s%s=%s\n", st.Doc, facts, hide, st.givenAs(), st.shown())

@@ -215,6 +215,9 @@ func (n *Namespaces) CreateNamespace(ctx context.Context, ns naming.NamespaceNam
 		return err
 	}
 	set, _ := policy.Decode(policies) // parsePolicies has done so before
+	if err := n.config.opts.checkOffload(set.Offload); err != nil {
+		return err
+	}
 	if err := n.tenants.checkReplication(ctx, ns.Tenant, nil, set.Replication, set.AllowedClusters); err != nil {
 		return err
 	}

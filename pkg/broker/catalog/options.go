@@ -37,6 +37,8 @@ type Options struct {
 	SettingsAsPolicies func() policy.Policies
 	// OwnCluster returns the addresses of this broker.
 	OwnCluster func() Cluster
+	// CheckOffload refuses an offload policy that could not act. It may be nil.
+	CheckOffload func(policy.Offload) error
 }
 
 // New builds each part from those before it.
@@ -95,3 +97,10 @@ func (c *Catalog) EffectivePolicies(ctx context.Context, name naming.TopicName) 
 
 // KnowsAllPolicies reports that the watches have delivered all records.
 func (c *Catalog) KnowsAllPolicies() bool { return c.policies.complete() }
+
+func (o *Options) checkOffload(p policy.Offload) error {
+	if o.CheckOffload == nil || p == nil {
+		return nil
+	}
+	return o.CheckOffload(p)
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"geminga/pkg/broker/metastore"
@@ -209,6 +210,9 @@ func (ps *Policies) checkChange(before, p, below policy.Policies) error {
 	err := p.Check(ps.ClusterName())
 	if most := ps.config.opts.MaxMessageSize; setAnew(before.MaxMessageSize, p.MaxMessageSize) && int(*p.MaxMessageSize) > most {
 		return fmt.Errorf("%w: maxMessageSize is above the broker's, %d", policy.ErrOutOfRange, most)
+	}
+	if !reflect.DeepEqual(before.Offload, p.Offload) {
+		err = cmp.Or(err, ps.config.opts.checkOffload(p.Offload))
 	}
 	compare := setAnew(before.Retention, p.Retention)
 	for kind, quota := range p.BacklogQuotas {

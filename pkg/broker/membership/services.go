@@ -13,6 +13,7 @@ const (
 	serviceWeb         = "web"
 	servicePulsarTLS   = "ssl"
 	serviceWebTLS      = "https"
+	serviceStores      = "os" // only from a broker that has object stores
 )
 
 // shortenURL leaves out the host if it is that of the broker's id: gossip has 512 bytes for all of a member's addresses.
@@ -23,12 +24,26 @@ func expandURL(url, id string) string { return strings.Replace(url, "//:", "//"+
 func withoutPort(id string) string { return id[:strings.LastIndex(id, ":")+1] }
 
 // Services returns what a broker gossips of itself. Other brokers call it at the two web URLs.
-func Services(self ownership.Member, webURL, webURLTLS string) map[string]string {
-	return map[string]string{
+func Services(self ownership.Member, webURL, webURLTLS string, hasStores bool) map[string]string {
+	services := map[string]string{
 		servicePulsar:      self.ServiceURL,
 		serviceIncarnation: self.Incarnation,
 		serviceWeb:         webURL,
 		servicePulsarTLS:   shortenURL(self.TLSURL, self.ID),
 		serviceWebTLS:      shortenURL(webURLTLS, self.ID),
 	}
+	if hasStores {
+		services[serviceStores] = "1"
+	}
+	return services
+}
+
+// WithoutStores returns the ids of the brokers that have no object store, as those of older builds.
+func (m *Members) WithoutStores() (ids []string) {
+	for _, b := range m.gossiped() {
+		if b.Services[serviceStores] == "" {
+			ids = append(ids, b.Name)
+		}
+	}
+	return ids
 }

@@ -39,9 +39,13 @@ func (lt *Loaded) applyPolicies() {
 		rate = Rate{Messages: max(0, r.Messages), Bytes: max(0, r.Bytes)}
 	}
 	lt.Limit.Set(rate, time.Now())
+	offloading := lt.Topic.Offload().Rules()
 	lt.Topic.Configure(lt.options(p))
 	lt.Topic.SetRetention(lt.retention())
 	lt.applyReplication()
+	if lt.Topic.Offload().Rules() != offloading {
+		lt.offload(func(bool) {})
+	}
 	if lt.Name.IsPersistent() && *p.Deduplication != lt.deduplicates {
 		// A topic recovers its producers' sequence ids when it opens.
 		lt.Topic.EndDispatch(func() { ts.unload(lt, func(error) {}) })
@@ -70,6 +74,7 @@ func (lt *Loaded) options(p *policy.Policies) topic.Options {
 	}
 	lt.setKafkaOptions(&o, p)
 	lt.setDispatchRates(&o, p)
+	o.Offload = lt.topics.opts.Stores.OffloadRules(p)
 	if d := p.DelayedDelivery; d != nil {
 		o.Subscriptions.DelayedDeliveryDisabled = !d.Active
 		o.Subscriptions.DelayedDeliveryTickTime = cmp.Or(policy.Duration(d.TickMillis, time.Millisecond),

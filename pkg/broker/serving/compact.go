@@ -192,7 +192,7 @@ func (lt *Loaded) step(call func(done func(error))) error {
 	}
 	ctx, cancel := context.WithTimeout(lt.topics.life.Context, compactionStep)
 	defer cancel()
-	return jobs.AwaitErr(ctx, "compaction", call)
+	return jobs.AwaitErr(ctx, "the storage of "+lt.FullName, call)
 }
 
 // pass shows visit all entries but markers and aborted ones, many at a time.

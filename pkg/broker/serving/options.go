@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/tiering"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/managedledger/sharedlog"
@@ -39,6 +40,8 @@ type Options struct {
 	Cache      entrycache.Options
 
 	Bookies       sharedlog.Bookies
+	Stores        *tiering.Stores // nil: there are none
+	Paused        func() bool     // see managedledger.Env
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
 
@@ -94,6 +97,7 @@ func New(
 		Logger:        o.Logger,
 		Metrics:       topics,
 	}
+	ts.TopicEnv.Ledger.Archive, ts.TopicEnv.Ledger.Paused = o.Stores.Reader(), o.Paused
 	ts.Reconfigure(o.DynamicOptions)
 	caller := &topicCaller{owners.Lookups, records, ts}
 	ts.Admin = &Topics{caller, records, owners.Lookups, ts}
@@ -112,10 +116,12 @@ func (ts *Registry) Reconfigure(o DynamicOptions) {
 	ts.ApplyPolicies(nil)
 }
 
-// Maintain compacts, closes and deletes what is due, until the broker closes.
+// Maintain compacts, offloads, closes and deletes what is due, until the broker closes.
 func (ts *Registry) Maintain() {
 	var all sync.WaitGroup
-	for _, job := range []func(context.Context){ts.deleteInactiveTopics, ts.compactWhenDue, ts.deleteLeftovers, ts.closeIdleTopics} {
+	for _, job := range []func(context.Context){
+		ts.deleteInactiveTopics, ts.compactWhenDue, ts.offloadWhenDue, ts.deleteLeftovers, ts.closeIdleTopics,
+	} {
 		all.Go(func() { job(ts.life.Context) })
 	}
 	all.Wait()

@@ -9,6 +9,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/sys/jobs"
 )
@@ -34,6 +35,7 @@ func (ts *Registry) SweepRules(name naming.TopicName) SweepRules {
 	}
 	r.Retention.Time, r.Retention.Bytes = lt.retention()
 	r.Retention.Compaction = r.Threshold > 0
+	r.Offload = ts.opts.Stores.OffloadRules(&p)
 	if ts.opts.Compaction.Check <= 0 {
 		r.Threshold = 0
 	}
@@ -84,7 +86,13 @@ func (ts *Registry) enforce(lt *Loaded, done func(error)) {
 				done(nil) // compactions have their own queue, and this one ends the visit
 				return
 			}
-			ts.deleteUnused(lt, func(err error) { ts.endVisit(lt, func(closing error) { done(cmp.Or(err, closing)) }) })
+			lt.offload(func(busy bool) {
+				if busy {
+					done(nil) // likewise
+					return
+				}
+				ts.deleteUnused(lt, func(err error) { ts.endVisit(lt, func(closing error) { done(cmp.Or(err, closing)) }) })
+			})
 		})
 	})
 }
@@ -113,6 +121,7 @@ type SweepRules struct {
 	Retention  topic.Retention
 	Threshold  int64 // of compaction
 	Inactivity catalog.TopicRules
+	Offload    offload.Rules
 	Groups     []kafkareaders.Group // for the caller to fill in
 
 	Replicators           []string // the other clusters

@@ -107,17 +107,26 @@ func (p *Partition[M]) run() {
 func (p *Partition[M]) open(done func(error)) {
 	s := p.set
 	p.Machine = s.hooks.New(p.Index)
-	p.log = &recordLog{exec: p.exec, lost: p.lost, snapshot: func() []byte { return p.Machine.Snapshot() }}
+	p.log = &recordLog{exec: p.exec, lost: p.lost, paused: s.env.Paused, snapshot: func() []byte { return p.Machine.Snapshot() }}
 	env := managedledger.Env{
-		Bookies: s.env.Bookies, Store: s.env.Store, Executor: p.exec, Epoch: p.Lease.Epoch, Logger: s.env.Logger,
+		Bookies: s.env.Bookies, Archive: s.env.Archive, Store: s.env.Store, Executor: p.exec, Epoch: p.Lease.Epoch, Logger: s.env.Logger,
 	}
 	p.log.open(env, s.layout.key(p.Index), p.replay, func(err error) {
 		if err == nil {
-			p.step(p.Machine.Resume)
+			p.step(p.resume)
 			p.Logger.Info("loaded a coordinator", "epoch", p.Lease.Epoch)
 		}
 		done(err)
 	})
+}
+
+func (p *Partition[M]) resume(now time.Time) {
+	if !p.log.restored() || p.set.hooks.ResumeRestored == nil {
+		p.Machine.Resume(now)
+		return
+	}
+	p.set.hooks.ResumeRestored(p.Machine, now)
+	p.Confirm()
 }
 
 func (p *Partition[M]) replay(records []byte, isSnapshot bool) error {

@@ -2,7 +2,7 @@ package statelog
 
 import (
 	"cmp"
-	"fmt"
+	"time"
 
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/storage/ledger"
@@ -36,11 +36,13 @@ type recordLog struct {
 	exec     *executor.Executor
 	snapshot func() []byte // of the state after all that has been appended
 	lost     func(error)
+	paused   func() bool // may be nil
 
 	ledger        *managedledger.ManagedLedger // nil until it is open
 	closed        bool
 	added, stored int64 // entries
 	waiting       []waiter
+	held          []managedledger.Op // during a pause
 
 	snapshotBytes, sinceSnapshot int
 	snapshotting                 bool
@@ -71,39 +73,26 @@ func (l *recordLog) open(
 }
 
 func (l *recordLog) replay(apply func(records []byte, isSnapshot bool) error, done func(error)) {
-	var batch []byte
-	var begun bool // false for the rest of a batch whose beginning has been trimmed
-	var bad error
-	l.ledger.Scan(l.exec, l.ledger.First(), func(e ledger.Entry) bool {
-		data := e.Payload.Data
-		if len(data) < headerBytes || data[0] != entryVersion {
-			bad = fmt.Errorf("%w: entry %v is not of version %d", ErrBadEntry, e.Position, entryVersion)
-			return false
-		}
-		flags := data[1]
-		if flags&firstPart != 0 {
-			batch, begun = batch[:0], true
-		}
-		batch = append(batch, data[headerBytes:]...)
-		l.sinceSnapshot += len(data) + entryWeight
-		// The ledger of a snapshot may begin with batches that came before it, and that refer to what is trimmed. So a batch that
-		// does not apply is an error only if no snapshot follows.
-		if flags&lastPart != 0 && begun && (bad == nil || flags&snapshotPart != 0) {
-			bad = apply(batch, flags&snapshotPart != 0)
-			if flags&snapshotPart != 0 {
-				l.snapshotBytes, l.sinceSnapshot = len(batch), 0
-			}
-		}
-		return !l.closed
-	}, func(err error) { done(cmp.Or(err, bad)) })
+	r := Replay{Apply: apply}
+	l.ledger.Scan(l.exec, l.ledger.First(), func(e ledger.Entry) bool { return r.Add(e) && !l.closed }, func(err error) {
+		l.snapshotBytes, l.sinceSnapshot = r.snapshotBytes, r.sinceSnapshot
+		done(cmp.Or(err, r.Err()))
+	})
+}
+
+// restored reports that the log has come from a backup, and that nothing has been appended since.
+func (l *recordLog) restored() bool {
+	r, last := l.ledger.Restored(), l.ledger.LastConfirmed()
+	return r != nil && (last.Entry == ledger.NoEntry || last.Ledger <= r.Through)
 }
 
 // append stores a batch. An empty one proves that this broker has not been fenced.
 func (l *recordLog) append(records []byte) {
 	l.write(records, 0)
 	l.sinceSnapshot += len(records) + entryWeight
-	long := l.sinceSnapshot > max(snapshotAfterBytes, 2*l.snapshotBytes) || l.ledger.Stats().Ledgers > snapshotAfterLedgers
-	if long && !l.snapshotting {
+	stats := l.ledger.Stats()
+	long := l.sinceSnapshot > max(snapshotAfterBytes, 2*l.snapshotBytes) || stats.Ledgers > snapshotAfterLedgers
+	if (long || stats.StoreOnlyBytes > 0) && !l.snapshotting { // a restored coordinator must not depend on the store for long
 		l.snapshotting = true
 		l.ledger.Roll(func() { l.exec.PostFunc(l.writeSnapshot) })
 	}
@@ -141,7 +130,32 @@ func (l *recordLog) add(entries [][]byte) {
 		ops[i].Payload.Data = data
 	}
 	l.added += int64(len(ops))
-	l.ledger.Add(ops)
+	if len(l.held) == 0 && (l.paused == nil || !l.paused()) {
+		l.ledger.Add(ops)
+		return
+	}
+	if len(l.held) == 0 {
+		l.addHeld()
+	}
+	l.held = append(l.held, ops...)
+}
+
+// pausePoll is how often a log that holds entries back looks whether the pause is over.
+const pausePoll = 2 * time.Millisecond
+
+// addHeld adds the held entries when the pause is over.
+func (l *recordLog) addHeld() {
+	l.exec.After(pausePoll, executor.Func(func() {
+		switch {
+		case l.closed:
+		case l.paused():
+			l.addHeld()
+		default:
+			held := l.held
+			l.held = nil
+			l.ledger.Add(held)
+		}
+	}))
 }
 
 // whenStored calls done when all that has been appended is on a quorum; never if the log ends first.

@@ -48,7 +48,10 @@ type Machine interface {
 // Env is what a set needs from its broker.
 type Env struct {
 	Bookies sharedlog.Bookies
+	Archive sharedlog.Archive // nil: the broker has no object store
 	Store   versionedkey.Store
+	// Paused reports that nothing may be appended to the logs for the moment. It may be nil. Any goroutine.
+	Paused func() bool
 	// Acquire returns the ownership of a name that Layout.TopicOf gives, and takes it if it is free. It returns
 	// ErrNotCoordinator if another broker has it.
 	Acquire func(ctx context.Context, topic string) (Lease, error)
@@ -71,6 +74,8 @@ func (l Layout) key(index int) string { return l.Prefix + strconv.Itoa(index) }
 // Hooks joins a kind of machine to its partitions. Only New is needed.
 type Hooks[M Machine] struct {
 	New func(index int) M
+	// ResumeRestored takes the place of Machine.Resume when the log is first loaded after it has come from a backup.
+	ResumeRestored func(m M, now time.Time)
 	// Stepped runs on the executor at the end of each step, when its changes have been appended.
 	Stepped func(p *Partition[M], changed bool)
 	// Chores runs on a goroutine from the loading of a partition, and must return when the partition's context ends.

@@ -67,10 +67,12 @@ func classicTopicColumns() []series.Column[topicRow] {
 			func(r *topicRow) int64 { return r.MsgBacklog }),
 		classicGauge("pulsar_publish_rate_limit_times", "Times a send had to wait for a publish rate.",
 			func(r *topicRow) int64 { return r.PublishRateLimitedTimes }).By(series.Growth),
-		classicGauge("pulsar_storage_size", "Bytes stored, times the replicas of the current ledger.",
+		classicGauge("pulsar_storage_size", "Bytes on the bookies, times the replicas of the current ledger.",
 			func(r *topicRow) int64 { return r.replicatedSize() }),
 		classicGauge("pulsar_storage_logical_size", "Bytes stored, without replicas.",
 			func(r *topicRow) int64 { return r.StorageSize }),
+		classicGauge("pulsar_storage_offloaded_size", "Bytes of which an object store has a copy.",
+			func(r *topicRow) int64 { return r.OffloadedStorageSize }),
 	}
 }
 
@@ -78,7 +80,7 @@ func (r topicRow) replicatedSize() int64 {
 	if r.Activity == nil {
 		return 0
 	}
-	return r.StorageSize * r.Activity.Replicas
+	return (r.StorageSize - r.StoreOnlySize) * r.Activity.Replicas
 }
 
 func classicStorageColumns() []series.Column[topicRow] {

@@ -41,6 +41,7 @@ func closedRows(from *Sources, open []*serving.Loaded, most int) (rows []topicRo
 func statsOfSummary(s *topic.Summary, now time.Time) *topicstats.Topic {
 	st := &topicstats.Topic{
 		StorageSize: s.Bytes, Activity: &managedledger.Activity{Replicas: s.Replicas}, OldestBacklogMessageAgeSeconds: -1,
+		Offload:               topicstats.Offload{OffloadedStorageSize: s.CopiedBytes, StoreOnlySize: s.StoreOnlyBytes},
 		BacklogQuotaLimitSize: -1, BacklogQuotaLimitTime: -1, Subscriptions: make(map[string]*topicstats.Subscription,
 			len(s.Subscriptions)),
 	}

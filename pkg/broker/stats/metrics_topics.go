@@ -93,10 +93,12 @@ func topicColumns() []series.Column[topicRow] {
 
 func storageColumns() []series.Column[topicRow] {
 	return []series.Column[topicRow]{
-		series.UpDown("pulsar.broker.topic.storage.size", "By", "Bytes stored, times the replicas of the current ledger.",
+		series.UpDown("pulsar.broker.topic.storage.size", "By", "Bytes on the bookies, times the replicas of the current ledger.",
 			func(r *topicRow) int64 { return r.replicatedSize() }),
 		series.UpDown("pulsar.broker.topic.storage.logical.size", "By", "Bytes stored, without replicas.",
 			func(r *topicRow) int64 { return r.StorageSize }),
+		series.UpDown("pulsar.broker.topic.storage.offloaded.size", "By", "Bytes of which an object store has a copy.",
+			func(r *topicRow) int64 { return r.OffloadedStorageSize }),
 		series.UpDown("pulsar.broker.topic.storage.backlog.size", "By", "Bytes behind the slowest durable subscription.",
 			func(r *topicRow) int64 { return r.BacklogSize }),
 		series.Gauge("pulsar.broker.topic.storage.backlog.age", "s", "Age of the oldest message in a backlog; -1: none.",

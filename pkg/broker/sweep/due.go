@@ -19,7 +19,10 @@ func due(r *serving.SweepRules, s *topic.Summary, sinceVisit time.Duration, now 
 	}
 	v := visit{now, sinceVisit}
 	trim := s.TrimDue != 0 && now.UnixMilli() >= s.TrimDue && sinceVisit >= r.Retention.Time/100
-	return trim || groupsDue(r, s) || v.compactionDue(r, s) || v.backlogDue(r, s) || v.deletionDue(r, s) || replicationDue(r, s)
+	if trim || v.offloadDue(r, s) {
+		return true
+	}
+	return groupsDue(r, s) || v.compactionDue(r, s) || v.backlogDue(r, s) || v.deletionDue(r, s) || replicationDue(r, s)
 }
 
 // groupsDue reports that Kafka's groups ask for something else than when the topic was closed.
@@ -81,4 +84,8 @@ func (v visit) deletionDue(r *serving.SweepRules, s *topic.Summary) bool {
 	unused := backlog == 0 && (len(s.Subscriptions) == 0 || i.CaughtUp) && !s.Compacted && (r.Threshold <= 0 || s.Bytes == 0)
 	unused = unused && !s.ReadByOffset && len(r.Groups) == 0
 	return i.DeleteInactive && unused && (s.UnusedSince == 0 || v.over(s.UnusedSince, i.InactiveAfter))
+}
+
+func (v visit) offloadDue(r *serving.SweepRules, s *topic.Summary) bool {
+	return s.Bytes > s.StoreOnlyBytes && s.Offload != r.Offload || s.OffloadDue != 0 && v.now.UnixMilli() >= s.OffloadDue
 }

@@ -22,6 +22,7 @@ import (
 	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/txn"
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -40,6 +41,8 @@ type Options struct {
 // Env is what the service needs from its broker.
 type Env struct {
 	Bookies sharedlog.Bookies
+	Archive sharedlog.Archive // nil: the broker has no object store
+	Paused  func() bool       // see statelog.Env
 	Store   versionedkey.Store
 	Catalog *catalog.Catalog
 	Owners  *ownership.Owners
@@ -81,7 +84,7 @@ type partition = statelog.Partition[*machine]
 
 func layout() statelog.Layout {
 	return statelog.Layout{
-		Name: "transactions", Topic: naming.CoordinatorsTopic, Prefix: "/transactions/logs/", Partitions: txnstate.Coordinators,
+		Name: "transactions", Topic: naming.CoordinatorsTopic, Prefix: metadata.TransactionLogsPrefix, Partitions: txnstate.Coordinators,
 	}
 }
 
@@ -96,13 +99,15 @@ func New(o Options, env Env) (*Service, error) {
 		},
 	}
 	s.peers.setUp(env, o.Peers)
-	s.logs = statelog.NewSet(statelog.Env{Bookies: env.Bookies, Store: env.Store, Acquire: s.bundles.Acquire, Logger: env.Logger},
-		layout(),
+	s.logs = statelog.NewSet(statelog.Env{
+		Bookies: env.Bookies, Archive: env.Archive, Paused: env.Paused, Store: env.Store, Acquire: s.bundles.Acquire, Logger: env.Logger,
+	}, layout(),
 		statelog.Hooks[*machine]{
 			New: func(index int) *machine {
 				return &machine{txnstate.New(index, o.Options, rand.Uint64), map[uint64][]waiter{}}
 			},
-			Stepped: s.startEnds,
+			ResumeRestored: (*machine).ResumeRestored,
+			Stepped:        s.startEnds,
 		})
 	context.AfterFunc(env.Life.Context, s.logs.Close)
 	return s, s.meters.setUp(s, env.MeterProvider)

@@ -109,6 +109,10 @@ func showTopic(ctx context.Context, c session.Call) error {
 func (v topicView) print(s *session.Session) {
 	t := v.Topic
 	backlog, stored := units.Plural(t.Backlog, "entry")+", "+units.RoughSize(t.BacklogBytes), units.RoughSize(t.StorageBytes)
+	if t.OffloadedBytes > 0 {
+		stored += fmt.Sprintf(": %s on the bookies, %s in an object store", units.RoughSize(t.StorageBytes-t.StoreOnlyBytes),
+			units.RoughSize(t.OffloadedBytes))
+	}
 	if t.Incomplete {
 		backlog, stored = "not known until it is opened", "not known until it is opened"
 	}

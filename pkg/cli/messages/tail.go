@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -207,8 +208,11 @@ func (t *tailing) goBack(ctx context.Context) (found int64, _ error) {
 	err = admin.LastMessages(ctx, t.conn.topic, int64(t.last), func(m adminclient.StoredMessage) {
 		oldest[max(m.Partition, 0)], found = m, found+1
 	})
-	if err != nil {
+	if status := adminclient.StatusOf(err); status >= http.StatusBadRequest && status < http.StatusInternalServerError {
 		return 0, session.HintOn(session.Failed, err, "--last needs a route that Pulsar and older brokers lack. "+otherwise)
+	}
+	if err != nil {
+		return 0, err
 	}
 	var g errgroup.Group
 	g.SetLimit(16)

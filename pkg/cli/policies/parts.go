@@ -92,6 +92,27 @@ func (p part) withZero() part {
 	return p
 }
 
+// optional is for a field that the broker fills in by itself while it is absent.
+func (p part) optional() part {
+	show := p.print
+	p.print = func(v any) string {
+		if v == nil {
+			return ""
+		}
+		return show(v)
+	}
+	return p
+}
+
+func freeText(name, field, form string) part {
+	return part{name: name, field: field, form: form,
+		parse: func(text string) (any, error) { return text, nil },
+		print: func(v any) string {
+			text, _ := v.(string)
+			return text
+		}}
+}
+
 func toggle(name, field string) part {
 	return part{name: name, field: field, form: "on|off", words: []string{"on", "off"},
 		parse: func(text string) (any, error) {

@@ -85,7 +85,20 @@ func storagePolicies() []policy {
 		inactiveTopics(),
 		{name: "compaction-threshold", route: "compactionThreshold", doc: "after how many new bytes a topic is compacted again",
 			parts: []part{size("", "", 1).or("off", 0)}},
+		offload(),
 	}
+}
+
+func offload() policy {
+	orNever := func(p part) part { return p.or("never", -1).withZero().optional() }
+	return policy{name: "offload", route: "offloadPolicies", defaults: `{}`,
+		doc: "beyond which size or age ledgers go to an object store, and how long the bookies keep them after that",
+		parts: []part{
+			orNever(size("size", "managedLedgerOffloadThresholdInBytes", 1)),
+			orNever(duration("age", "managedLedgerOffloadThresholdInSeconds", time.Second)),
+			orNever(duration("lag", "managedLedgerOffloadDeletionLagInMillis", time.Millisecond)),
+			freeText("store", "s3ManagedLedgerOffloadBucket", "NAME"),
+		}}
 }
 
 func inactiveTopics() policy {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker"
+	"geminga/pkg/broker/backup"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/kafkaadmin"
@@ -15,6 +16,7 @@ import (
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/schema"
@@ -25,7 +27,7 @@ import (
 )
 
 // Broker is what Pulsar's routes call: the parts of a broker, with interfaces for the services that tests replace. Their errors
-// are answered as statusTable says. No service but Transactions and Kafka may be nil.
+// are answered as statusTable says. No service but Transactions, Backups and Kafka may be nil.
 type Broker struct {
 	Authorizer   *catalog.Authorizer
 	Clusters     *catalog.Clusters
@@ -40,6 +42,9 @@ type Broker struct {
 
 	Transactions      *transactions.Service // nil: they are off
 	TopicTransactions TopicTransactions
+
+	Offloader Offloader
+	Backups   *backup.Service // nil: there is no object store
 
 	Kafka         *kafkaadmin.Service // nil: the listener is off
 	DescribeTopic func(context.Context, naming.TopicName) (catalog.TopicInfo, error)
@@ -71,6 +76,7 @@ func BrokerOf(server *broker.Server) *Broker {
 		Bundles:     server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings,
 		Standalone:   server.Options.Standalone,
 		Transactions: server.Transactions, TopicTransactions: t,
+		Offloader: t.Admin, Backups: server.Backups,
 		DescribeTopic: c.Describe, OffsetRange: t.Messages.OffsetRange,
 	}
 }
@@ -164,6 +170,12 @@ type Topics interface {
 	StatsOf(ctx context.Context, name naming.TopicName, o topicstats.Options) (*topicstats.Topic, error)
 	Internals(ctx context.Context, name naming.TopicName) (topic.Internals, error)
 	Connected(ctx context.Context, name naming.TopicName) (serving.Connected, error)
+}
+
+// Offloader is serving.Topics too.
+type Offloader interface {
+	Offload(ctx context.Context, name naming.TopicName, before ledger.ID) error
+	OffloadStatus(ctx context.Context, name naming.TopicName) (offload.Status, error)
 }
 
 // Subscriptions is serving.Subscriptions.

@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
 )
@@ -21,12 +22,16 @@ type twoBrokers struct {
 	ports   [2]*httptest.Server
 }
 
-func startTwoBrokers(t *testing.T) *twoBrokers {
+func startTwoBrokers(t *testing.T, changes ...func(*brokertest.Options)) *twoBrokers {
 	c, bookies, members := &twoBrokers{t: t}, memoryBookies(t), &brokertest.FixedMembers{}
+	bookies.Transact(metadata.Txn{}.Then(metadata.Put(metadata.UUIDKey, []byte("uuid"))))
 	for i := range c.brokers {
 		port := httptest.NewUnstartedServer(nil)
 		c.brokers[i] = brokertest.StartOn(t, bookies, func(o *brokertest.Options) {
 			o.ID, o.Members, o.AdvertisedWebURL = fmt.Sprint("broker-", i), members, "http://"+port.Listener.Addr().String()
+			for _, change := range changes {
+				change(o)
+			}
 		})
 		c.ports[i], port.Config.Handler = port, newHandler(t, Options{Broker: BrokerOf(c.brokers[i].Server)})
 		port.Start()

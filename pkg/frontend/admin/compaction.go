@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
 )
 
@@ -15,7 +14,6 @@ func (a *topicsAPI) compactionRoutes() []route {
 			"GET", pathTopic + "/compaction", tenantAdmin, "how the last one since the topic was opened went",
 			a.on.persistent(a.serveCompaction),
 		},
-		{"GET", pathPersistent + "/offload", tenantAdmin, "always NOT_RUN: there is no tiered storage", a.on.owner(a.serveOffload)},
 	}
 }
 
@@ -58,13 +56,4 @@ func (a *topicsAPI) serveCompaction(name naming.TopicName, w http.ResponseWriter
 		}
 		return reply(w, whole, err)
 	})
-}
-
-// serveOffload says of a topic that exists that it was never offloaded.
-func (a *topicsAPI) serveOffload(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
-	_, err := a.topics.TopicStats(r.Context(), name)
-	return reply(w, struct {
-		processStatus
-		First entryID `json:"firstUnoffloadedMessage"`
-	}{processStatus{Status: "NOT_RUN"}, wholeEntry(serving.MessageID{Ledger: -1, Entry: -1})}, err)
 }

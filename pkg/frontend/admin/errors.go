@@ -10,17 +10,22 @@ import (
 	"net/http"
 
 	"geminga/pkg/broker"
+	"geminga/pkg/broker/backup"
+	"geminga/pkg/broker/backup/manifest"
+	"geminga/pkg/broker/backup/restore"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/broker/tiering"
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/frontend/admin/browse"
 	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/schema"
@@ -34,7 +39,6 @@ import (
 
 var (
 	errNoPath   = errors.New("no such path")
-	errBadBody  = errors.New("the body is too long or did not come")
 	errBadValue = errors.New("the request has a value that this path does not take")
 	errBadEntry = errors.New("ledger and entry must be numbers")
 	errBadCount = errors.New("the number of partitions must be a whole number from 1 to 10000")
@@ -100,7 +104,7 @@ var statusTable = []struct {
 	{refusal.ErrInUse, http.StatusPreconditionFailed},
 	{catalog.ErrOffsetsInUse, http.StatusConflict},
 	{refusal.ErrConsumerBusy, http.StatusPreconditionFailed},
-	{errBadBody, http.StatusBadRequest},
+	{textfile.ErrBadBody, http.StatusBadRequest},
 	{errBadEntry, http.StatusPreconditionFailed},
 	{naming.ErrBadTopicName, http.StatusPreconditionFailed},
 	{naming.ErrBadNamespace, http.StatusPreconditionFailed},
@@ -118,6 +122,15 @@ var statusTable = []struct {
 	{kafkaadmin.ErrNoGroup, http.StatusNotFound},
 	{kafkaadmin.ErrGroupInUse, http.StatusConflict},
 	{kafkaadmin.ErrInvalid, http.StatusBadRequest},
+	{offload.ErrRunning, http.StatusConflict},
+	{tiering.ErrNoStores, http.StatusNotImplemented},
+	{tiering.ErrUnknownStore, http.StatusPreconditionFailed},
+	{backup.ErrBadRequest, http.StatusBadRequest},
+	{backup.ErrNoJob, http.StatusNotFound},
+	{manifest.ErrNoBackup, http.StatusNotFound},
+	{restore.ErrBadScope, http.StatusBadRequest},
+	{restore.ErrNothing, http.StatusNotFound},
+	{restore.ErrInTheWay, http.StatusConflict},
 	{errNoWebURL, http.StatusServiceUnavailable},
 	{context.DeadlineExceeded, http.StatusServiceUnavailable},
 	{context.Canceled, http.StatusServiceUnavailable},

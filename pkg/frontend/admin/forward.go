@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/sys/textfile"
 )
 
 // headerForward asks a broker to call the owner itself instead of redirecting. It is for callers that reach only one broker, such
@@ -24,7 +25,7 @@ func wantsForwarding(r *http.Request) bool {
 type bodyKey struct{}
 
 // withBody keeps the body for forward, since a handler may have read it before it learns that the topic is elsewhere.
-func withBody(r *http.Request, body *textBody) *http.Request {
+func withBody(r *http.Request, body *textfile.Body) *http.Request {
 	r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, body))
 	r.Body = body
 	return r
@@ -38,7 +39,7 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, at ownership
 	if err != nil {
 		return err
 	}
-	body, err := r.Context().Value(bodyKey{}).(*textBody).all()
+	body, err := r.Context().Value(bodyKey{}).(*textfile.Body).All()
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/sys/textfile"
 )
 
 const maxBody = 64 << 10
@@ -96,7 +97,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		limit = maxKafkaBody
 	}
 	body := http.MaxBytesReader(w, r.Body, limit)
-	r = withBody(r, &textBody{ReadCloser: body})
+	r = withBody(r, &textfile.Body{ReadCloser: body})
 	if r.URL.Path == transactions.CallsPath { // its body is binary
 		r.Body = body
 	}

@@ -84,7 +84,7 @@ func (a *topicsAPI) internalStats(r *http.Request, name naming.TopicName) (objec
 			stats["lastLedgerCreatedTimestamp"] = date(in.CurrentSince.UnixMilli())
 		}
 		shown := ledgerStats(int64(l.ID), l.Entries, l.Bytes)
-		shown["group"] = l.Group
+		shown["group"], shown["offloaded"] = l.Group, l.Copied()
 		if r.URL.Query().Get("metadata") == "true" {
 			shown["metadata"] = fmt.Sprintf("LedgerMetadata{group=%d, closed=%t}", l.Group, l.Closed)
 		}
@@ -144,9 +144,14 @@ func (a *topicsAPI) serveInternalInfo(name naming.TopicName, w http.ResponseWrit
 func internalInfo(in *topic.Internals) object {
 	ledgers, cursors := []object{}, object{}
 	for _, l := range in.Ledgers {
-		shown := object{"ledgerId": l.ID, "timestamp": l.ClosedAt, "isOffloaded": false}
+		shown := object{"ledgerId": l.ID, "timestamp": l.ClosedAt, "isOffloaded": l.Copied()}
 		if l.Closed {
 			shown["entries"], shown["size"] = l.Entries, l.Bytes
+		}
+		if l.Copied() {
+			shown["offloadContext"] = object{
+				"complete": true, "bookkeeperDeleted": !l.OnBookies(), "timestamp": l.Copy.At, "store": l.Copy.Store,
+			}
 		}
 		ledgers = append(ledgers, shown)
 	}

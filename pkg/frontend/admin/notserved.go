@@ -25,7 +25,7 @@ func notServedRoutes() (routes []route) {
 			[]string{"/admin/{domain}/*", "/admin/namespaces/*", "/admin/properties/*", "/admin/clusters/*", "/admin/brokers/*",
 				"/lookup/v2/destination/*"}},
 		{"scalable topics", []string{pathAdmin + "/scalable/*"}},
-		{"tiered storage", []string{pathTopic + "/offload", pathNamespace + "/scanOffloadedLedgers"}},
+		{"scanning offloaded ledgers (internalStats shows them)", []string{pathNamespace + "/scanOffloadedLedgers"}},
 		{"cluster migration", []string{cluster + "/migrate", pathNamespace + "/migration"}},
 		{"failure domains", []string{cluster + "/failureDomains/{name}"}},
 		{"isolation policies", []string{cluster + "/namespaceIsolationPolicies/{name}/*"}},

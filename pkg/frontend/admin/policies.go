@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -27,7 +26,7 @@ type policiesAPI struct {
 
 func (a *policiesAPI) policyRoutes() (routes []route) {
 	for _, row := range slices.Concat(storagePolicies(), limitPolicies(), clientPolicies(), replicationPolicies(),
-		storedOnlyPolicies()) {
+		offloadPolicies(), storedOnlyPolicies()) {
 		add := func(root string, p policyPath) {
 			if p.name != "" {
 				path, set := root+"/"+p.name, a.inScope(p.set(row.field))
@@ -43,7 +42,7 @@ func (a *policiesAPI) policyRoutes() (routes []route) {
 		return &p.BacklogQuotas
 	})))
 	return append(routes,
-		route{"DELETE", pathNamespace + "/removeOffloadPolicies", tenantAdmin, noOffload, a.inScope(func(sc policyScope) error {
+		route{"DELETE", pathNamespace + "/removeOffloadPolicies", tenantAdmin, "remove `offloadPolicies`", a.inScope(func(sc policyScope) error {
 			return sc.change(func(p *policies) { p.Offload = nil })
 		})},
 		route{"GET", pathNamespace + "/backlogQuotaMap", tenantAdmin, "both backlog quotas", quotas},
@@ -157,7 +156,6 @@ func clientPolicies() []policyRow {
 const (
 	noPeers   = noEffect + "lookups are not redirected to other clusters"
 	noQuorums = noEffect + "the Raft groups of the bookies decide where replicas are"
-	noOffload = noEffect + "there is no tiered storage"
 )
 
 func replicationPolicies() []policyRow {
@@ -169,6 +167,19 @@ func replicationPolicies() []policyRow {
 	}
 }
 
+func offloadPolicies() []policyRow {
+	return []policyRow{
+		{byPost("offloadPolicies"), byPost("offloadPolicies"), "thresholds, lag, and which of the brokers' object stores; no credentials",
+			field(func(p *policies) *policy.Offload { return &p.Offload })},
+		{byPut("offloadThreshold").or(-1), policyPath{}, "ledgers beyond so many bytes go to the object store",
+			field(func(p *policies) **int64 { return &p.OffloadThreshold })},
+		{byPut("offloadThresholdInSeconds").or(-1), policyPath{}, "ledgers that have been closed for so long go there",
+			field(func(p *policies) **int64 { return &p.OffloadThresholdSeconds })},
+		{byPut("offloadDeletionLagMs"), policyPath{}, "how long the bookies keep their copy after that",
+			field(func(p *policies) **int64 { return &p.OffloadDeletionLag })},
+	}
+}
+
 func storedOnlyPolicies() []policyRow {
 	return []policyRow{
 		{byPost("persistence"), byPost("persistence"), noQuorums,
@@ -177,14 +188,6 @@ func storedOnlyPolicies() []policyRow {
 			field(func(p *policies) *map[string]*string { return &p.BookieAffinity })},
 		{byPost("antiAffinity"), policyPath{}, noEffect + "bundles are placed by load alone",
 			antiAffinity()},
-		{byPost("offloadPolicies"), byPost("offloadPolicies"), noOffload,
-			field(func(p *policies) *map[string]json.RawMessage { return &p.Offload })},
-		{byPut("offloadThreshold").or(-1), policyPath{}, noOffload,
-			field(func(p *policies) **int64 { return &p.OffloadThreshold })},
-		{byPut("offloadThresholdInSeconds").or(-1), policyPath{}, noOffload,
-			field(func(p *policies) **int64 { return &p.OffloadThresholdSeconds })},
-		{byPut("offloadDeletionLagMs"), policyPath{}, noOffload,
-			field(func(p *policies) **int64 { return &p.OffloadDeletionLag })},
 		{byCall("dispatcherPauseOnAckStatePersistent"), byCall("dispatcherPauseOnAckStatePersistent"),
 			noEffect + "dispatch does not wait for cursors",
 			field(func(p *policies) *bool { return &p.PauseOnAckState })},

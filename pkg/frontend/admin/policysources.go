@@ -55,7 +55,7 @@ func servePoliciesInForce(sc policyScope) error {
 		return err
 	}
 	var shown []policyInForce
-	for _, row := range slices.Concat(storagePolicies(), limitPolicies(), clientPolicies()) {
+	for _, row := range slices.Concat(storagePolicies(), offloadPolicies(), limitPolicies(), clientPolicies()) {
 		name := cmp.Or(row.ofNamespace.name, row.ofTopic.name)
 		switch {
 		case strings.Contains(name, "{"), sc.topic == nil && row.ofNamespace.name == "":

@@ -79,6 +79,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	kafka := newKafkaAPI(adapt, g, survey.inventory)
 	txns := &transactionsAPI{adapt, owners, g, b.Transactions, b.TopicTransactions}
 
+	stores := &storesAPI{adapt, b.Offloader, b.Backups}
 	return []section{
 		{"Clusters", clusters.clusterRoutes()},
 		{"Brokers", brokers.brokerRoutes()},
@@ -93,7 +94,8 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Geo-replication", subscriptions.replicationRoutes()},
 		{"Messages", messages.messageRoutes()},
 		{"Ledgers and cursors", topics.internalRoutes()},
-		{"Compaction and offload", topics.compactionRoutes()},
+		{"Compaction", topics.compactionRoutes()},
+		{"Offloading and backups", stores.storeRoutes()},
 		{"Policies", policies.policyRoutes()},
 		{"Properties", policies.propertyRoutes()},
 		{"Permissions", policies.permissionRoutes()},

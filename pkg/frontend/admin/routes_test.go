@@ -128,7 +128,7 @@ func TestEveryPathOfPulsarIsServedOrNamed(t *testing.T) {
 	}
 	session(t, memoryBookies(t), `
 		GET /admin/v3/transactions/coordinatorInternalStats/0 => 501 {"reason":"the system topics of transactions: not supported
-		PUT $T/t/offload => 501 {"reason":"tiered storage
+		GET $N/scanOffloadedLedgers => 501 {"reason":"scanning offloaded ledgers
 		GET $T/t/offload => 404
 		GET /admin/v2/nothing => 404 {"reason":"no such path
 		GET $N/retension => 405 {"reason":"no such path

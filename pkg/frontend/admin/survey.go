@@ -37,6 +37,7 @@ func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *su
 	a.overview = overview.New(overview.Sources{
 		Version: b.Brokers.Version, Counters: b.Stats.Counters, Readiness: probes.Readiness, Storage: o.Storage,
 		Live: b.Brokers.Live, Leader: b.Brokers.Leader, PulseAt: a.pulseAt, Topics: a.inventory.Current,
+		Backups: backupsOf(b.Backups),
 	})
 	return a
 }

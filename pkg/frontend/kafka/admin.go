@@ -140,3 +140,7 @@ func (f *Frontend) inheritedIn(ctx context.Context, ns naming.NamespaceName) (po
 	}
 	return inherited, err
 }
+
+func (f *Frontend) configLimits() topicconfig.Limits {
+	return topicconfig.Limits{MaxMessageSize: f.core.Options.MaxMessageSize, HasStore: f.core.Stores != nil}
+}

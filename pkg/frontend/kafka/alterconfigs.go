@@ -64,7 +64,7 @@ func (c *conn) alterConfigs(
 		return err
 	}
 	next := t.Configs()
-	if err := cmp.Or(edit(next), next.Check(t.Configs(), t.MaxMessageSize)); err != nil || validateOnly {
+	if err := cmp.Or(edit(next), next.Check(t.Configs(), c.front.configLimits())); err != nil || validateOnly {
 		return err
 	}
 	var refused error

@@ -53,7 +53,7 @@ func (c *conn) createTopic(
 		err = cmp.Or(err, configs.Change(kmsg.IncrementalAlterConfigOpSet, config.Name, config.Value))
 	}
 	maxMessageSize := c.front.core.Options.MaxMessageSize
-	if err := cmp.Or(checkNewName(name), err, configs.Check(nil, maxMessageSize)); err != nil {
+	if err := cmp.Or(checkNewName(name), err, configs.Check(nil, c.front.configLimits())); err != nil {
 		return err
 	}
 	made := topicconfig.New(configs, maxMessageSize)

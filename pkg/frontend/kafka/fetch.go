@@ -32,6 +32,8 @@ type fetched struct {
 	full         bool // a limit has cut a partition short
 	passed       bool // some offsets have no record for the consumer, which must learn that
 	showsMarkers bool // see conn.showsMarkers
+
+	waitedForStore time.Duration
 }
 
 type fetchedPartition struct {
@@ -49,6 +51,7 @@ type fetchedPartition struct {
 	passed             int           // bytes of the entries that have no record for the consumer
 	endsInGap          bool          // the last entry was such a one
 	pause              time.Duration // for which the topic's dispatch rate holds back what is there
+	waitsForStore      bool
 }
 
 // Fetch returns whole batches from each partition's offset on, and waits for MinBytes unless a partition has an error or is full.
@@ -123,6 +126,9 @@ func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) err
 		p.err = cmp.Or(confirmOwner(&r.openPartition), p.err)
 	}
 	r.loaded.Topic.Fetchers().End(c, p.offset, p.messages, int64(p.bytes), now)
+	if r.log.UsesStore() {
+		r.loaded.Topic.Fetchers().SetWaitsForStore(c, p.bytes == 0 && (p.waitsForStore || errors.Is(p.err, ledger.ErrUnreadable)))
+	}
 	r.reached.offset = p.offset
 	p.readAhead(&c.front.ahead)
 	if p.endsInGap {
@@ -134,14 +140,15 @@ func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) err
 // readAhead begins the next read of a partition whose consumer is behind.
 func (p *fetchedPartition) readAhead(budget *offsetlog.AheadBudget) {
 	r := p.reader
-	if p.err == nil && p.bytes >= p.limit/2 && p.bytes > 0 && p.offset < p.end && p.pause == 0 {
+	if p.err == nil && p.bytes >= p.limit/2 && p.bytes > 0 && p.offset < p.end && p.pause == 0 && !p.waitsForStore {
 		r.ahead = r.log.ReadAhead(r.next, min(p.limit, maxFetch), p.committed, budget)
 	}
 }
 
 // read adds to a partition until it is at its end or at a limit.
 func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
-	for p.pause = 0; p.err == nil; {
+	p.pause, p.waitsForStore = 0, false
+	for p.err == nil {
 		room := min(p.limit-p.bytes-p.passed, min(maxFetch, int(f.request.MaxBytes))-f.bytes)
 		// A batch that does not fit is read in vain, and the next one is probably as large as the last.
 		tight := room <= 0 || room < min(p.reader.lastBatch, p.limit)
@@ -165,15 +172,27 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 	f.failed = f.failed || p.err != nil
 }
 
+func (f *fetched) readEntries(p *fetchedPartition, room int) (got offsetlog.Fetched) {
+	if p.reader.log.UsesStore() {
+		got, p.err = f.readTiered(p, room)
+	} else {
+		got, p.err = p.reader.read(p.offset, room, p.committed)
+	}
+	switch {
+	case p.err == nil, errors.Is(p.err, offsetlog.ErrOutOfRange):
+		p.start, p.stable, p.end = got.Start, got.Stable, got.End
+	case errors.Is(p.err, errStoreIsSlow):
+		tail := p.reader.log.Tail()
+		p.stable, p.end, p.err, p.waitsForStore = tail.Stable, tail.End, nil, true
+	}
+	return got
+}
+
 // readOnce reports whether there may be more for which there is room.
 func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 	r := p.reader
-	var got offsetlog.Fetched
-	got, p.err = r.read(p.offset, room, p.committed)
+	got := f.readEntries(p, room)
 	defer got.Release()
-	if p.err == nil || errors.Is(p.err, offsetlog.ErrOutOfRange) {
-		p.start, p.stable, p.end = got.Start, got.Stable, got.End
-	}
 	taken := 0
 	for ; taken < len(got.Entries) && (taken == 0 || r.pause() == 0); taken++ {
 		entry := &got.Entries[taken]
@@ -235,6 +254,12 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 		p := &f.partitions[i]
 		if p.pause > 0 {
 			defer time.AfterFunc(p.pause, wake).Stop()
+			continue
+		}
+		if p.waitsForStore {
+			stop := make(chan struct{})
+			defer close(stop)
+			go wakeWhenRead(p.reader.ahead, wake, stop)
 			continue
 		}
 		waiters[i].Wake, waiters[i].Committed = wake, p.committed

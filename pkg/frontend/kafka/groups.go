@@ -33,7 +33,9 @@ func (f *Frontend) startGroups() {
 	core := f.core
 	f.bundles = statelog.Bundles{Owners: core.Owners, Namespaces: core.Catalog.Namespaces}
 	env := coordinator.Env{
-		Env:     statelog.Env{Bookies: core.Options.Bookies, Store: core.Metadata.Async, Logger: f.log, Acquire: f.bundles.Acquire},
+		Env: statelog.Env{
+			Bookies: core.Bookies, Archive: core.Stores.Reader(), Store: core.Metadata.Async, Logger: f.log, Acquire: f.bundles.Acquire,
+		},
 		TopicID: f.currentTopicID,
 	}
 	if core.Transactions != nil {
@@ -42,6 +44,9 @@ func (f *Frontend) startGroups() {
 	f.groups = coordinator.New(env, f.own.Groups)
 	if core.Transactions != nil {
 		core.Transactions.ServeGroups(f.endInGroup)
+	}
+	if core.Backups != nil {
+		core.Backups.ReadGroupsWith(coordinator.OffsetsInBackup)
 	}
 	context.AfterFunc(core.Lifecycle.Context, f.groups.Close)
 	go f.keepGroupsLoaded(core.Lifecycle.Context)

@@ -112,9 +112,7 @@ func (r *partitionReader) read(offset int64, size int, committed bool) (got offs
 	if ok {
 		return got, nil
 	}
-	if r.next.Offset != offset {
-		r.next = offsetlog.Position{Offset: offset}
-	}
+	r.seek(offset)
 	answered := make(chan struct{})
 	r.log.Read(r.next, r.withinRate(size), committed, func(f offsetlog.Fetched, failed error) {
 		got, err = f, failed
@@ -122,6 +120,12 @@ func (r *partitionReader) read(offset int64, size int, committed bool) (got offs
 	})
 	<-answered
 	return got, err
+}
+
+func (r *partitionReader) seek(offset int64) {
+	if r.next.Offset != offset {
+		r.next = offsetlog.Position{Offset: offset}
+	}
 }
 
 // pause returns how long the topic's dispatch rate allows nothing.

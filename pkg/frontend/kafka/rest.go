@@ -25,7 +25,7 @@ func (f *Frontend) ForREST() *kafkaadmin.Service {
 				return asGroupTopic(t), err
 			},
 		},
-		Topics: &operate.Topics{Catalog: records, MaxMessageSize: f.core.Options.MaxMessageSize, CheckNewName: checkNewName,
+		Topics: &operate.Topics{Catalog: records, Limits: f.configLimits(), CheckNewName: checkNewName,
 			ConfigsOf: f.configsOf},
 		Locate: func(ctx context.Context, groupID string) (ownership.Location, error) {
 			return f.bundles.Locate(ctx, coordinator.TopicOf(groupID), false)

@@ -45,6 +45,8 @@ type fetcher struct {
 	waiting bool  // for the answer to a Fetch
 	last    time.Time
 	out     series.Meter
+
+	waitsForStore bool
 }
 
 func (f *fetcher) within(d time.Duration, now time.Time) bool {
@@ -78,6 +80,15 @@ func (fs *Fetchers) End(c Connection, next, messages, bytes int64, now time.Time
 	if f := fs.mu.byConnection[c]; f != nil {
 		f.offset, f.waiting, f.last = next, false, now
 		f.out.Add(now, messages, bytes)
+	}
+}
+
+// SetWaitsForStore notes whether the last Fetch of a connection has got nothing because of an object store.
+func (fs *Fetchers) SetWaitsForStore(c Connection, waits bool) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if f := fs.mu.byConnection[c]; f != nil {
+		f.waitsForStore = waits
 	}
 }
 

@@ -33,6 +33,8 @@ type FetcherStats struct {
 	Offset    int64
 	Out       series.Flow
 	LastFetch time.Time
+
+	WaitsForStore bool
 }
 
 // Stats gives done the stats, perhaps inline.
@@ -68,6 +70,7 @@ func GroupStatsOf(groups []Group, released, end int64, keep bool) (all []GroupSt
 func (fs *Fetchers) stats() (all []FetcherStats) {
 	fs.each(func(f *fetcher, now time.Time) {
 		st := FetcherStats{Client: f.Client, Serial: f.serial, Offset: f.offset, Out: f.out.Read(now), LastFetch: f.last}
+		st.WaitsForStore = f.waitsForStore
 		if f.waiting {
 			st.LastFetch = now
 		}

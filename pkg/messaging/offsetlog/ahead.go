@@ -18,6 +18,8 @@ type AheadBudget struct {
 // Ahead is a Read that was begun before its consumer asked, so that the bookies work while the consumer does. Nobody has to end
 // it.
 type Ahead struct {
+	Began time.Time
+
 	log       *Log
 	offset    int64
 	committed bool
@@ -33,7 +35,10 @@ type Ahead struct {
 
 // ReadAhead returns nil if the budget has no room.
 func (l *Log) ReadAhead(from Position, maxBytes int, committed bool, budget *AheadBudget) *Ahead {
-	a := &Ahead{log: l, offset: from.Offset, committed: committed, budget: budget, size: int64(maxBytes), done: make(chan struct{})}
+	a := &Ahead{
+		Began: time.Now(), log: l, offset: from.Offset, committed: committed, budget: budget, size: int64(maxBytes),
+		done: make(chan struct{}),
+	}
 	if budget.used.Add(a.size) > budget.Bytes {
 		budget.used.Add(-a.size)
 		return nil
@@ -52,9 +57,23 @@ func (a *Ahead) end() (f Fetched) {
 	return f
 }
 
+// Reads reports that it is about this offset. a may be nil.
+func (a *Ahead) Reads(offset int64, committed bool) bool {
+	return a != nil && offset == a.offset && committed == a.committed
+}
+
+// Done is closed when Take and Err no longer wait.
+func (a *Ahead) Done() <-chan struct{} { return a.done }
+
+// Err waits for the read, and returns its error.
+func (a *Ahead) Err() error {
+	<-a.done
+	return a.err
+}
+
 // Take waits for the entries, and returns them if they are still what a Read from the offset may give. a may be nil.
 func (a *Ahead) Take(offset int64, committed bool) (_ Fetched, ok bool) {
-	if a == nil || offset != a.offset || committed != a.committed {
+	if !a.Reads(offset, committed) {
 		return Fetched{}, false
 	}
 	<-a.done

@@ -160,3 +160,6 @@ func (l *Log) Close() {
 	l.closed = true
 	l.wakeAndUnlock()
 }
+
+// UsesStore reports that a read may have to wait for an object store.
+func (l *Log) UsesStore() bool { return l.managed.UsesStore() }

@@ -59,7 +59,8 @@ func (f *Fetched) Release() { ledger.ReleaseEntries(f.Entries) }
 
 // Start gives done the first offset of the log.
 func (l *Log) Start(done func(start int64, err error)) {
-	l.begin(func(r *request) { done(r.start, nil) }, func(err error) { done(0, err) })
+	r := &request{log: l, onlyStart: true, run: func(r *request) { done(r.start, nil) }, failed: func(err error) { done(0, err) }}
+	r.begin()
 }
 
 // Read gives done the entries from a position on, up to about maxBytes and at least one. At the end of the log it gives none; it
@@ -107,7 +108,18 @@ func (r *request) find(p Position, then func(i int64)) {
 	}
 	// Each entry has an offset at least, so a reader near the end finds its place among the newest entries, which are cached.
 	end, _ := r.view.Find(following(r.tail.Last))
-	r.bisect(end-(r.tail.End-p.Offset), func(info kafkabatch.Info) bool { return info.Next <= p.Offset }, then)
+	low, precedes := end-(r.tail.End-p.Offset), func(info kafkabatch.Info) bool { return info.Next <= p.Offset }
+	local := r.view.AfterStore()
+	if local <= max(low, r.first) || local >= r.view.Len() {
+		r.bisect(low, precedes, then)
+		return
+	}
+	r.probe(local, func(info kafkabatch.Info) { // one whose records the bookies have must not wait for an object store
+		if info.Next > 0 && info.First <= p.Offset {
+			low = local
+		}
+		r.bisect(low, precedes, then)
+	})
 }
 
 // fetch completes f with the entries from number i on.

@@ -18,6 +18,8 @@ type request struct {
 	run    func(*request)
 	failed func(error)
 	inLog  bool // it is only about the log, without the compacted ledger
+	// onlyStart says that it reads no entry, and so need not search the compacted ledger.
+	onlyStart bool
 
 	tail  Tail
 	view  managedledger.View // has every entry of tail, and perhaps newer ones
@@ -48,7 +50,7 @@ func (r *request) begin() {
 	switch source := Source(l.source.Load()); {
 	case r.inLog || source == LogOnly:
 		r.view = r.view.Uncompacted()
-	case r.view.Compacted != nil && source == LogFirst:
+	case r.view.Compacted != nil && source == LogFirst && (!r.onlyStart || !r.view.Compacted.HasOffsets):
 		r.preferLog()
 		return
 	}
@@ -95,11 +97,28 @@ func (r *request) findStart() {
 	case r.first == r.view.Len():
 		r.startAt(r.tail.End)
 	default:
-		r.probe(r.first, func(info kafkabatch.Info) {
-			l.oldest.Store(&oldestEntry{at, info.First})
-			r.startAt(info.First)
-		})
+		r.readOldest(at)
 	}
+}
+
+// readOldest does not ask an object store, since every request needs the start, also one for the newest records.
+func (r *request) readOldest(at ledger.Position) {
+	found := func(offset int64) {
+		r.log.oldest.Store(&oldestEntry{at, offset})
+		r.startAt(offset)
+	}
+	if copied := r.view.CopyOf(at); copied != nil && at.Entry == 0 && r.view.InLog(r.first) {
+		if _, numbered := r.numbered(r.first); numbered {
+			least, _ := r.log.earlier.Bounds(at) // a page begins with each ledger
+			found(least.Next - 1)
+			return
+		}
+		if copied.HasOffset {
+			found(copied.FirstOffset)
+			return
+		}
+	}
+	r.probe(r.first, func(info kafkabatch.Info) { found(info.First) })
 }
 
 func (r *request) startAt(offset int64) {

@@ -14,7 +14,7 @@ func (r *Registry) CheckConsumer(ctx context.Context, id ID, s Schema, strategy 
 		return err
 	}
 	_, err = withHead(ctx, r, id, func(h head) (any, error) {
-		if !h.live() {
+		if !h.Live() {
 			return nil, ErrNotFound
 		}
 		return nil, r.check(ctx, h, hash(s), strategy.forConsumer())
@@ -92,7 +92,7 @@ type verdict struct{ refusal error }
 
 // check says why the rule does not allow s beside the live versions, or nil.
 func (r *Registry) check(ctx context.Context, h head, s hashed, rule rule) error {
-	if !h.live() || rule.strategy == AlwaysCompatible {
+	if !h.Live() || rule.strategy == AlwaysCompatible {
 		return nil
 	}
 	if rule.strategy == AlwaysIncompatible {

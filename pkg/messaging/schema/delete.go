@@ -23,7 +23,7 @@ func (r *Registry) Delete(ctx context.Context, id ID, force bool) (_ int64, err 
 		version = -1
 	}
 	return withHead(ctx, r, id, func(h head) (int64, error) {
-		if h.live() { // the registration of the new schema has already swept
+		if h.Live() { // the registration of the new schema has already swept
 			return version, nil
 		}
 		if err := r.sweep(ctx, h.Series); err != nil || h.Next > 0 {

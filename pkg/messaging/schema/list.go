@@ -13,7 +13,7 @@ func (r *Registry) Having(ctx context.Context) (func(ID) bool, error) {
 	live := make(map[string]bool, len(items))
 	for _, item := range items {
 		var h head
-		live[item.Key] = json.Unmarshal(item.Value, &h) == nil && h.live()
+		live[item.Key] = json.Unmarshal(item.Value, &h) == nil && h.Live()
 	}
 	return func(id ID) bool { return live[metadata.SchemaKey(id.Tenant, id.Namespace, id.Topic)] }, err
 }

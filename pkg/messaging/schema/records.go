@@ -20,15 +20,11 @@ const maxUncertain = 3
 // head is the value of a metadata.SchemaKey. The versions from First to before Next are live. If there are none,
 // Series is what was deleted last: keys of it may be left, and whoever replaces or removes the head sweeps them first.
 type head struct {
-	Series string `json:"series,omitempty"`
-	First  int64  `json:"first"`
-	Next   int64  `json:"next"`
+	Head
 
 	key      string
 	revision int64 // of the key; 0 if it is absent
 }
-
-func (h head) live() bool { return h.First < h.Next }
 
 // save writes h, unless the key has changed since it was read.
 func (h head) save() metadata.Txn {
@@ -115,7 +111,7 @@ func (r *Registry) record(ctx context.Context, h head, version int64) (record, e
 
 // versionOf returns the live version that has a fingerprint, or ErrNotFound.
 func (r *Registry) versionOf(ctx context.Context, h head, fingerprint string) (int64, error) {
-	if !h.live() {
+	if !h.Live() {
 		return 0, ErrNotFound
 	}
 	item, err := await(ctx, r.store.Get, metadata.SchemaFingerprintKey(h.Series, fingerprint))

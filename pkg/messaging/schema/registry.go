@@ -52,7 +52,7 @@ func NewRegistry(store Store) *Registry {
 
 // Exists reports whether the topic has a live version.
 func (r *Registry) Exists(ctx context.Context, id ID) (bool, error) {
-	return withHead(ctx, r, id, func(h head) (bool, error) { return h.live(), nil })
+	return withHead(ctx, r, id, func(h head) (bool, error) { return h.Live(), nil })
 }
 
 // Get returns a live version, or the Latest.
@@ -134,7 +134,7 @@ func (r *Registry) admit(ctx context.Context, h head, c candidate, strategy Stra
 
 // add writes c as the next version, if the head is still h.
 func (r *Registry) add(ctx context.Context, h head, c candidate) error {
-	if !h.live() {
+	if !h.Live() {
 		if err := r.sweep(ctx, h.Series); err != nil {
 			return err
 		}

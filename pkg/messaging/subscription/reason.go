@@ -62,6 +62,8 @@ func (d *dispatcher) whyIdle() topicstats.Reason {
 	switch why := d.blockedReason(); {
 	case d.closed || d.cursor.Backlog() == 0:
 		return ""
+	case d.waitsForStore(why):
+		return topicstats.ReasonObjectStore
 	case why != "":
 		return why
 	case d.rates.waiting() && (d.hasUnread() || d.replay.len() > 0 || d.keys != nil && d.keys.deliverable(d.consumers)):
@@ -105,4 +107,10 @@ func (k *keyDispatcher) waitReason() topicstats.Reason {
 		return topicstats.ReasonDraining
 	}
 	return topicstats.ReasonKeys
+}
+
+// waitsForStore reports that a read from an object store is under way, or has failed. blocked is the blockedReason.
+func (d *dispatcher) waitsForStore(blocked topicstats.Reason) bool {
+	reading := blocked == topicstats.ReasonStorage || blocked == "" && !d.rates.waiting() && d.hasUnread()
+	return reading && d.managed != nil && d.managed.ReadsFromStore()
 }

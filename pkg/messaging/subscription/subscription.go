@@ -140,11 +140,12 @@ func (s *Subscription) Open(c *cursor.Cursor) error {
 	s.backlog = backlogTracker{exec: s.exec, log: s.env.Log, cursor: c, readQueues: &s.metrics.OldestReads}
 	s.properties = c.Properties()
 	s.lastActive = time.Now()
-	err := s.recoverTxnAcks()
-	if err != nil {
+	if err := s.recoverTxnAcks(); err != nil {
 		c.Close(nil)
+		return err
 	}
-	return err
+	s.endRestored()
+	return nil
 }
 
 // OpenNonPersistent is Open for a topic that stores nothing. It may run on the goroutine that has called New.

@@ -74,6 +74,20 @@ func (s *Subscription) recoverTxnAcks() error {
 	return nil
 }
 
+// endRestored ends the transactions whose acknowledgements a backup has caught pending, as the backup says.
+func (s *Subscription) endRestored() {
+	outcomes := s.managed.Restored()
+	if outcomes == nil {
+		return
+	}
+	if a := s.dispatcher.txns; a != nil {
+		for _, id := range a.state.IDs() {
+			a.end(txn.End{ID: id, Commit: outcomes.Commits(id.Most, id.Least)}, func(error) {})
+		}
+	}
+	s.managed.ForgetRestored()
+}
+
 func (s *Subscription) ackInTxn(c *Consumer, r *AckRequest) {
 	switch {
 	case s.env.Verify == nil:

@@ -20,6 +20,7 @@ func (t *Topic) Configure(o Options) {
 	}
 	t.opts = &next
 	t.compaction.configure(t.opts)
+	t.offload.Configure(next.Offload)
 	if t.managed != nil {
 		t.managed.SetTombstoneRetention(next.TombstoneRetention)
 		t.applyKafkaOptions()
@@ -54,6 +55,7 @@ func (o *Options) with(n *Options) Options {
 	next.KafkaCompaction = n.KafkaCompaction
 	next.KafkaOnlyDeletes = n.KafkaOnlyDeletes
 	next.Segment = n.Segment
+	next.Offload = n.Offload
 	return next
 }
 

@@ -180,6 +180,10 @@ func (f *MessageFinder) lastMessageUpTo(last ledger.Position, n ledger.EntryID, 
 		done(f.found, nil)
 		return
 	}
+	if index, noted := f.managed.NotedBatchIndex(last); noted {
+		done(subscription.LastMessage{Position: last, BatchIndex: index}, nil)
+		return
+	}
 	from := ledger.Position{Ledger: last.Ledger, Entry: max(0, last.Entry+1-n)}
 	if f.searched.Less(last) && !f.searched.Less(from) {
 		from.Entry = f.searched.Entry + 1

@@ -6,6 +6,7 @@ import (
 
 	"geminga/pkg/messaging/dedup"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/sys/bounds"
 )
@@ -45,6 +46,7 @@ type Options struct {
 	KafkaCompaction bool
 	// KafkaOnlyDeletes says that the topic has cleanup.policy=delete. Kafka's consumers then get nothing from the compacted ledger.
 	KafkaOnlyDeletes bool
+	Offload          offload.Rules
 	// Segment has Kafka's segment.bytes and segment.ms.
 	Segment managedledger.Segment
 }

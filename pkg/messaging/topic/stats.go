@@ -91,6 +91,7 @@ func (t *Topic) ownStats(now time.Time) *topicstats.Topic {
 		st.DeduplicationStatus = "Enabled"
 	}
 	if t.managed != nil {
+		st.Offload = t.offloadStats(&log)
 		st.Activity = t.managed.Activity(now)
 		t.backlog.stats(st)
 	}

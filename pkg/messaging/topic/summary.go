@@ -8,6 +8,7 @@ import (
 
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
@@ -35,6 +36,12 @@ type Summary struct {
 	// TrimDue is when the oldest ledger can be deleted, as long as Retention is in force.
 	TrimDue   int64     `json:"trimDue,omitempty"`
 	Retention Retention `json:"retention,omitzero"`
+
+	// OffloadDue is when a ledger goes to a store or leaves the bookies, as long as Offload is in force.
+	OffloadDue     int64         `json:"offloadDue,omitempty"`
+	Offload        offload.Rules `json:"offload,omitzero"`
+	CopiedBytes    int64         `json:"copiedBytes,omitempty"`
+	StoreOnlyBytes int64         `json:"storeOnlyBytes,omitempty"`
 
 	Subscriptions map[string]SubscriptionSummary `json:"subscriptions,omitempty"`
 	Replicators   map[string]SubscriptionSummary `json:"replicators,omitempty"` // by cluster
@@ -150,6 +157,7 @@ func (t *Topic) beginSummary() {
 	if ok {
 		s.TrimDue = due.UnixMilli()
 	}
+	t.summarizeOffload(s)
 	s.ReadByOffset, s.Kafka = m.OffsetsInUse(), t.kafka.Summary()
 	if t.env.Groups != nil {
 		s.Kafka.TopicID = t.env.Groups.TopicID()

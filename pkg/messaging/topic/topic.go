@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/ratelimit"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/subscription"
@@ -112,6 +113,7 @@ type Topic struct {
 	finder     MessageFinder
 	admin      SubscriptionAdmin
 	compaction CompactionTracker
+	offload    offload.Tracker
 
 	replication Replication
 
@@ -235,7 +237,8 @@ func (t *Topic) recoverIndex(done func(error)) {
 		done(nil)
 		return
 	}
-	if offsets := t.managed.Offsets(); last.Entry == ledger.NoEntry || offsets.Numbered && last.Ledger < offsets.FirstLedger {
+	offsets := t.managed.Offsets()
+	if last.Entry == ledger.NoEntry || offsets.Numbered && last.Ledger < offsets.FirstLedger || t.managed.Released(last.Ledger) {
 		t.publisher.brokerEntry.next = t.managed.NextIndex()
 		done(nil)
 		return
@@ -255,6 +258,8 @@ func (t *Topic) opened(err error, done func(*Topic, error)) {
 		t.applyKafkaOptions()
 		t.managed.EstimateSizes()
 		t.managed.TrimToEnd(t.keeper())
+		t.offload.Configure(t.opts.Offload)
+		t.openedRestored()
 	}
 	t.backlog.schedule()
 	done(t, nil)

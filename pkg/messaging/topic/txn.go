@@ -3,6 +3,7 @@ package topic
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -287,5 +288,24 @@ func (t *Topic) EndAcks(name string, e txn.End, done func(error)) {
 		s.await(func() { t.EndAcks(name, e, done) }, done)
 	default:
 		s.sub.Executor().PostFunc(func() { s.sub.EndAcks(e, done) })
+	}
+}
+
+// hasPageIn reports that every opening of the topic reads an entry of a ledger.
+func (x *txnTracker) hasPageIn(id ledger.ID) bool {
+	return x.buffer != nil && slices.ContainsFunc(x.buffer.Pages(), func(p ledger.Position) bool { return p.Ledger == id })
+}
+
+// endRestored ends the transactions that a backup has caught open, as the backup says. No coordinator is asked: one of this
+// cluster may know a later outcome, for messages that the backup lacks.
+func (x *txnTracker) endRestored() {
+	restored := x.topic.managed.Restored()
+	if restored == nil || x.buffer == nil {
+		return
+	}
+	for _, o := range slices.Clone(x.buffer.Open()) {
+		if o.First.Ledger <= restored.Through {
+			x.topic.EndTransaction(txn.End{ID: o.ID, Commit: restored.Outcomes.Commits(o.ID.Most, o.ID.Least)}, func(error) {})
+		}
 	}
 }

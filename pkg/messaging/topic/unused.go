@@ -17,7 +17,7 @@ type usage struct {
 func (t *Topic) Idle() (idle bool, uses uint64) {
 	t.exec.AssertCurrent()
 	t.countOffsetReads()
-	return t.idle() && !t.txns.hasOpen() && !t.compaction.busy(), t.usage.count
+	return t.idle() && !t.txns.hasOpen() && !t.compaction.busy() && !t.offload.Busy(), t.usage.count
 }
 
 // UnusedFor gives done the time since the first call of an unbroken series that found the topic unused; 0 if it is in use.

@@ -64,6 +64,9 @@ func (st *Topic) kafkaSubscription(fetchers []kafkareaders.FetcherStats, o Optio
 		s.MsgOutCounter += out.MsgOutCounter
 		s.BytesOutCounter += out.BytesOutCounter
 		s.LastConsumedTimestamp = max(s.LastConsumedTimestamp, out.LastConsumedTimestamp)
+		if f.WaitsForStore {
+			s.BlockedOn = ReasonObjectStore
+		}
 		if o.NoConsumers {
 			continue
 		}

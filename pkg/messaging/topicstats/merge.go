@@ -45,6 +45,7 @@ func (st *Topic) Merge(p *Topic) {
 		st.OldestTransaction = o
 	}
 	st.Index.merge(&p.Index)
+	st.Offload.merge(&p.Offload)
 	st.Compaction.merge(&p.Compaction)
 	st.Publishers = mergeClients(st.Publishers, p.Publishers, func(p *Publisher) string {
 		return p.ProducerName
@@ -214,4 +215,13 @@ func (st *Topic) AddSubscription(name string, s *Subscription) {
 	if s.BacklogAge > st.OldestBacklogMessageAgeSeconds {
 		st.OldestBacklogMessageAgeSeconds, st.OldestBacklogMessageSubscriptionName = s.BacklogAge, name
 	}
+}
+
+func (st *Offload) merge(o *Offload) {
+	st.OffloadedStorageSize += o.OffloadedStorageSize
+	st.StoreOnlySize += o.StoreOnlySize
+	st.LastOffloadLedgerID = max(st.LastOffloadLedgerID, o.LastOffloadLedgerID)
+	st.LastOffloadSuccessTimeStamp = max(st.LastOffloadSuccessTimeStamp, o.LastOffloadSuccessTimeStamp)
+	st.LastOffloadFailureTimeStamp = max(st.LastOffloadFailureTimeStamp, o.LastOffloadFailureTimeStamp)
+	st.OffloadError = cmp.Or(st.OffloadError, o.OffloadError)
 }

@@ -8,6 +8,7 @@ const (
 	ReasonClosed              Reason = "closed"
 	ReasonNoConsumers         Reason = "noConsumers"
 	ReasonStorage             Reason = "waitingForStorage"
+	ReasonObjectStore         Reason = "waitingForObjectStore"
 	ReasonFailoverDelay       Reason = "activeConsumerFailoverDelay"
 	ReasonNoPermits           Reason = "noPermits"
 	ReasonUnackedConsumer     Reason = "maxUnackedMessagesPerConsumer"
@@ -30,6 +31,7 @@ func (r Reason) Text() string {
 		ReasonClosed:              "closed",
 		ReasonNoConsumers:         "no consumers",
 		ReasonStorage:             "a read failed and will be tried again",
+		ReasonObjectStore:         "the next messages are in an object store, which has not given them yet",
 		ReasonFailoverDelay:       "the active consumer has changed, it is served after the failover delay",
 		ReasonNoPermits:           "no consumer has permits",
 		ReasonUnackedConsumer:     "consumers with permits have too many unacknowledged messages",

@@ -39,6 +39,7 @@ type Topic struct {
 	AbortedTxnCount                      int64   `json:"abortedTxnCount"`
 	CommittedTxnCount                    int64   `json:"committedTxnCount"`
 	Index
+	Offload
 	unusedTopicStats
 
 	// OldestTransaction holds back the topic's readers. It is Geminga's addition.
@@ -68,6 +69,16 @@ type Index struct {
 	NonContiguousDeletedMessagesRanges               int `json:"nonContiguousDeletedMessagesRanges"`
 	NonContiguousDeletedMessagesRangesSerializedSize int `json:"nonContiguousDeletedMessagesRangesSerializedSize"`
 	DelayedMessageIndexSizeInBytes                   int `json:"delayedMessageIndexSizeInBytes"`
+}
+
+// Offload says how much of StorageSize is in an object store. The last two fields are Geminga's additions.
+type Offload struct {
+	OffloadedStorageSize        int64  `json:"offloadedStorageSize"`
+	LastOffloadLedgerID         int64  `json:"lastOffloadLedgerId"`
+	LastOffloadSuccessTimeStamp int64  `json:"lastOffloadSuccessTimeStamp"`
+	LastOffloadFailureTimeStamp int64  `json:"lastOffloadFailureTimeStamp"`
+	StoreOnlySize               int64  `json:"storeOnlySize,omitempty"` // the part of it that the bookies no longer have
+	OffloadError                string `json:"offloadError,omitempty"`  // why the last attempt has failed
 }
 
 // Publisher describe one producer.
@@ -195,13 +206,9 @@ type DrainingHash struct {
 
 // unusedTopicStats belong to features of Pulsar that Geminga lacks. They are zero, as in a Pulsar that does not use them.
 type unusedTopicStats struct {
-	SystemTopicBytesInCounter   int64   `json:"systemTopicBytesInCounter"`
-	BytesOutInternalCounter     int64   `json:"bytesOutInternalCounter"`
-	OffloadedStorageSize        int64   `json:"offloadedStorageSize"`
-	LastOffloadLedgerID         int64   `json:"lastOffloadLedgerId"`
-	LastOffloadSuccessTimeStamp int64   `json:"lastOffloadSuccessTimeStamp"`
-	LastOffloadFailureTimeStamp int64   `json:"lastOffloadFailureTimeStamp"`
-	MsgDropRate                 float64 `json:"msgDropRate"` // of producers
+	SystemTopicBytesInCounter int64   `json:"systemTopicBytesInCounter"`
+	BytesOutInternalCounter   int64   `json:"bytesOutInternalCounter"`
+	MsgDropRate               float64 `json:"msgDropRate"` // of producers
 }
 
 // unusedSubscriptionStats are like unusedTopicStats.

@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/gateway"
 	"geminga/pkg/broker/stats"
+	"geminga/pkg/broker/tiering"
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/frontend/restproducer"
@@ -28,6 +29,7 @@ import (
 	"geminga/pkg/storage/bookieclient"
 	"geminga/pkg/sys/cluster"
 	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/storetest"
 )
 
 var update = flag.Bool("update", false, "rewrite the tables of docs/reference/metrics.md")
@@ -43,6 +45,7 @@ var lateKeys = map[string]string{
 	"pulsar.broker.managed_ledger.ledger.rollover.count": "geminga.rollover.cause",
 	"geminga.bookie.proposals":                           "outcome",
 	"geminga.bookie.follower.lag":                        "bookie follower group",
+	"geminga.backup.failing":                             "work",
 	"geminga.websocket.closes":                           "cause",
 	"geminga.websocket.refusals":                         "status",
 	"geminga.telemetry.exports":                          "outcome signal",
@@ -96,7 +99,9 @@ func brokerFamilies(t *testing.T, o stats.MetricsOptions, p metric.MeterProvider
 	defer bookies.Close()
 	client := bookies.Client()
 	s, err := broker.Open(t.Context(), broker.Options{
-		Bookies: client, Store: client, Metrics: o, MeterProvider: p, Transactions: transactions.Options{Enabled: true},
+		Bookies: client, Store: client, Watch: client.Watch, LastEntry: client.LastEntry,
+		Metrics: o, MeterProvider: p, Transactions: transactions.Options{Enabled: true},
+		Tiering: tiering.Options{Stores: []tiering.Store{{Name: "memory", Store: &storetest.Store{}}}},
 	}, pulsar.New(pulsar.Options{ListenAddress: "127.0.0.1:0"}))
 	succeeds(t, err)
 	defer s.Close(t.Context())

@@ -62,12 +62,14 @@ type Traffic struct {
 // Figures are those of a topic, or the sums of many.
 type Figures struct {
 	Traffic
-	Backlog       int64 `json:"backlog"` // in entries, of all subscriptions
-	BacklogBytes  int64 `json:"backlogBytes"`
-	StorageBytes  int64 `json:"storageBytes"`
-	Producers     int   `json:"producers"`
-	Consumers     int   `json:"consumers"`
-	Subscriptions int   `json:"subscriptions"`
+	Backlog        int64 `json:"backlog"` // in entries, of all subscriptions
+	BacklogBytes   int64 `json:"backlogBytes"`
+	StorageBytes   int64 `json:"storageBytes"`
+	OffloadedBytes int64 `json:"offloadedBytes,omitempty"`
+	StoreOnlyBytes int64 `json:"storeOnlyBytes,omitempty"`
+	Producers      int   `json:"producers"`
+	Consumers      int   `json:"consumers"`
+	Subscriptions  int   `json:"subscriptions"`
 }
 
 // TopicSummary describes a topic or a partition.

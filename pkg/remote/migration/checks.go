@@ -50,12 +50,14 @@ func (c checker) checkSettings() {
 			c.found.add(Note, "A setting is on in Pulsar, and not in Geminga.", name)
 		}
 	}
-	for _, name := range []string{
-		"entryFilterNames", "brokerInterceptors", "messagingProtocols", "additionalServlets", "managedLedgerOffloadDriver",
-	} {
+	for _, name := range []string{"entryFilterNames", "brokerInterceptors", "messagingProtocols", "additionalServlets"} {
 		if value := strings.Trim(c.pulsar.text(name), "[]"); value != "" {
 			c.found.add(Note, "Geminga runs no plugins of Pulsar's.", name+"="+value)
 		}
+	}
+	if driver := c.pulsar.text("managedLedgerOffloadDriver"); driver != "" {
+		c.found.add(Note, "Geminga does not read Pulsar's offloaded objects. It offloads to the stores that its own settings name.",
+			"managedLedgerOffloadDriver="+driver)
 	}
 	const larger = "Pulsar takes larger messages than Geminga, and one of them would stop its topic's copy."
 	switch from, to := c.pulsar.number("maxMessageSize"), c.geminga.number("maxMessageSize"); {
@@ -168,7 +170,8 @@ func (c checker) checkValues(subject string, values []value) {
 func (c checker) checkPartition(p *partition) {
 	subject := p.topic.String()
 	if slices.ContainsFunc(p.from.internal.Ledgers, func(l adminclient.Ledger) bool { return l.Offloaded }) {
-		c.found.add(Note, "Offloaded ledgers are read back by Pulsar, and need room on Geminga's bookies: "+noOffload+".", subject)
+		c.found.add(Note, "Offloaded ledgers are read back by Pulsar, and need room on Geminga's bookies until it offloads them itself.",
+			subject)
 	}
 	if p.from.compacted() {
 		const text = "The keys that only compaction has kept pass through this command, which must reach the brokers of both clusters."

@@ -35,7 +35,7 @@ type policy struct {
 
 const (
 	noQuorums = "the Raft groups of the bookies decide where replicas are"
-	noOffload = "there is no tiered storage"
+	noOffload = "Geminga has object stores of its own, so set its policy offload after the move"
 )
 
 // The fields of the rows that the job looks up.

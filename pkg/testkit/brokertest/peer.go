@@ -57,8 +57,10 @@ func StartOn(t testing.TB, cluster *bookietest.Cluster, change ...func(*Options)
 	t.Helper()
 	client := cluster.Client()
 	o := Options{
-		Options: broker.Options{ID: "broker-1", Bookies: client, Store: client, Watch: client.Watch, Loops: 2, ExecutorThreads: 2},
-		Pulsar:  pulsar.Options{ListenAddress: "127.0.0.1:0"},
+		Options: broker.Options{
+			ID: "broker-1", Bookies: client, Store: client, Watch: client.Watch, LastEntry: client.LastEntry, Loops: 2, ExecutorThreads: 2,
+		},
+		Pulsar: pulsar.Options{ListenAddress: "127.0.0.1:0"},
 	}
 	for _, f := range change {
 		f(&o)

@@ -174,6 +174,26 @@ func (c *Coordinator) Resume(now time.Time) {
 	c.Tick(now)
 }
 
+// serialsAfterBackup is more than a coordinator gives out between a backup and its loss.
+const serialsAfterBackup = 1 << 40
+
+// ResumeRestored is Resume for a log that has come from a backup. Clients may have gone on after the backup, and what they did then
+// is lost. So none of them may go on with a transaction, and no serial number that one may hold is given again.
+func (c *Coordinator) ResumeRestored(now time.Time) {
+	c.Resume(now)
+	for _, t := range inOrder(c.transactions) {
+		if t.Status == Open {
+			c.abort(now, t, ByAdmin)
+		}
+	}
+	for _, p := range inOrder(c.producers) {
+		next := *p
+		next.current, next.previous, next.last = c.newProducer(), NoProducer(), Empty
+		c.put(now, next)
+	}
+	c.change(&counter{c.serial + serialsAfterBackup})
+}
+
 // earlier takes the zero time for never.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -57,6 +58,7 @@ func (c *commitWatch) openPart(name string, st *topicstats.Topic, now time.Time)
 	p := Part{Name: name, Figures: Figures{
 		Rates:        Rates{st.MsgRateIn, st.MsgRateOut, st.MsgThroughputIn, st.MsgThroughputOut},
 		BacklogBytes: st.BacklogSize, StorageBytes: st.StorageSize, Producers: st.ProducerCount, Consumers: st.ConsumerCount,
+		OffloadedBytes: st.OffloadedStorageSize, StoreOnlyBytes: st.StoreOnlySize,
 	}}
 	p.Replicators = replicatorsOf(st.Replication)
 	for id, of := range st.Subscriptions {
@@ -69,7 +71,7 @@ func (c *commitWatch) openPart(name string, st *topicstats.Topic, now time.Time)
 		idle, moved := progressOf(of, now)
 		reason := of.BlockedOn
 		if of.IsGroup {
-			s.Type, s.Durable, s.Consumers, reason = typeKafka, true, of.Members.Count, reasonNotCommitting
+			s.Type, s.Durable, s.Consumers, reason = typeKafka, true, of.Members.Count, cmp.Or(reason, reasonNotCommitting)
 			idle, moved = c.progress(groupKey{name, id}, st.EndOffset-of.MsgBacklog, of.MsgBacklog, now)
 		} else if s.Type == "None" {
 			s.Type = ""
@@ -104,7 +106,8 @@ func closedPart(name string, summary *topic.Summary, groups []kafkareaders.Group
 		return &Part{Name: name, Incomplete: true, Subscriptions: closedGroups(groups, nil)}
 	}
 	p := &Part{
-		Name: name, Figures: Figures{StorageBytes: summary.Bytes}, Replicators: replicatorsOf(stats.ReplicationOfSummary(summary, now)),
+		Name: name, Figures: Figures{StorageBytes: summary.Bytes, OffloadedBytes: summary.CopiedBytes, StoreOnlyBytes: summary.StoreOnlyBytes},
+		Replicators: replicatorsOf(stats.ReplicationOfSummary(summary, now)),
 	}
 	for id, of := range summary.Subscriptions {
 		s := Subscription{

@@ -56,6 +56,8 @@ func wordsOf(reason topicstats.Reason) words {
 			"Start a consumer with this subscription. If nobody needs it any more, delete it: it keeps its messages on the disks."},
 		topicstats.ReasonStorage: {"The bookies do not give the next messages; the broker keeps trying.",
 			"Check that the bookies run and that every group has a leader."},
+		topicstats.ReasonObjectStore: {"The next messages are in an object store, which has not given them yet.",
+			"If this lasts, look for the store's errors in the broker's log. No message is skipped."},
 		topicstats.ReasonFailoverDelay: {"The active consumer has just changed, and the new one is served after the failover delay.",
 			"If this lasts, look for a consumer that keeps reconnecting."},
 		topicstats.ReasonNoPermits: {"The consumers ask for no more messages: their receiver queues are full.",
@@ -123,6 +125,8 @@ func (s Subscription) whileMoving(reason topicstats.Reason, blocked words) words
 			"Messages are being acknowledged, but one of " + inWords(s.BacklogAgeSeconds) + " ago has been delivered and is not.",
 			blocked.advice,
 		}
+	case reason == topicstats.ReasonObjectStore:
+		return words{why: "Messages are being read from an object store, delivered and acknowledged."}
 	case reason == topicstats.ReasonNoPermits:
 		return words{"The consumers take messages as fast as they can handle them.", "If the backlog grows, add consumers."}
 	case reason == topicstats.ReasonUnacked, reason == topicstats.ReasonReading, reason == "":

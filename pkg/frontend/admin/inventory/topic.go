@@ -29,8 +29,11 @@ type Figures struct {
 	Backlog      int64 `json:"backlog"`      // entries, of all subscriptions
 	BacklogBytes int64 `json:"backlogBytes"` // of the subscription that is furthest behind
 	StorageBytes int64 `json:"storageBytes"`
-	Producers    int   `json:"producers"`
-	Consumers    int   `json:"consumers"`
+	// OffloadedBytes of them are in an object store, and StoreOnlyBytes of those are no longer on the bookies.
+	OffloadedBytes int64 `json:"offloadedBytes,omitempty"`
+	StoreOnlyBytes int64 `json:"storeOnlyBytes,omitempty"`
+	Producers      int   `json:"producers"`
+	Consumers      int   `json:"consumers"`
 }
 
 func (f *Figures) add(o *Figures) {
@@ -38,6 +41,8 @@ func (f *Figures) add(o *Figures) {
 	f.Backlog += o.Backlog
 	f.BacklogBytes += o.BacklogBytes
 	f.StorageBytes += o.StorageBytes
+	f.OffloadedBytes += o.OffloadedBytes
+	f.StoreOnlyBytes += o.StoreOnlyBytes
 	f.Producers += o.Producers
 	f.Consumers += o.Consumers
 }

@@ -28,6 +28,8 @@ type Sources struct {
 	Leader    func() ownership.Member
 	// PulseAt calls PulseHere of another broker.
 	PulseAt func(context.Context, ownership.Member) (Pulse, error)
+	// Backups returns how they stand. It is nil without an object store.
+	Backups func() Backups
 	// Topics is Inventory.Current.
 	Topics func(ctx context.Context, fresh bool) (*inventory.Snapshot, error)
 }
@@ -52,6 +54,15 @@ type Cluster struct {
 	Brokers        []Broker `json:"brokers,omitzero"`
 	Bookies        []Bookie `json:"bookies,omitzero"`
 	Groups         []Group  `json:"groups,omitzero"`
+	Backups        *Backups `json:"backups,omitempty"`
+}
+
+// Backups says how old the newest backup is.
+type Backups struct {
+	Last            int64    `json:"last"` // the time of its cut in Unix milliseconds; 0: there is none
+	Bytes           int64    `json:"bytes"`
+	IntervalSeconds int64    `json:"intervalSeconds"` // 0: they are taken by hand
+	Warnings        []string `json:"-"`
 }
 
 // Broker is one that gossip takes for alive.
@@ -88,6 +99,10 @@ func (o *Overview) Describe(ctx context.Context, v inventory.Viewer, fresh bool)
 	}
 	if c.Brokers != nil {
 		c.sumBrokers()
+		if o.from.Backups != nil {
+			c.Backups = new(o.from.Backups())
+			c.Warnings = append(c.Warnings, c.Backups.Warnings...)
+		}
 		if o.from.Storage != nil {
 			s := o.from.Storage()
 			c.Bookies, c.Groups = s.bookies(), s.groups()

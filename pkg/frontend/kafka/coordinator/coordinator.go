@@ -10,11 +10,12 @@ import (
 
 	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/storage/metadata"
 )
 
 func layout() statelog.Layout {
 	return statelog.Layout{
-		Name: "groups", Topic: "persistent://pulsar/system/__kafka_groups", Prefix: "/kafka/grouplogs/", Partitions: partitions,
+		Name: "groups", Topic: "persistent://pulsar/system/__kafka_groups", Prefix: metadata.GroupLogsPrefix, Partitions: partitions,
 	}
 }
 
@@ -58,7 +59,8 @@ func New(env Env, opts group.Options) *Coordinator {
 				signal(p.Machine.changed)
 			}
 		},
-		Chores: c.doChores,
+		ResumeRestored: machine.ResumeRestored,
+		Chores:         c.doChores,
 	})
 	return c
 }

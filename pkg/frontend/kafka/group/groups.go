@@ -100,6 +100,14 @@ func (s *Groups) Resume(now time.Time) {
 	}
 }
 
+// ResumeRestored is Resume for a log that has come from a backup. The retention of all offsets begins anew, however old that is.
+func (s *Groups) ResumeRestored(now time.Time) {
+	for _, g := range inOrder(s.byID) {
+		g.membersChanged(now)
+	}
+	s.Resume(now)
+}
+
 // Delete removes an empty group with its offsets.
 func (s *Groups) Delete(id string) Code {
 	switch g := s.byID[id]; {

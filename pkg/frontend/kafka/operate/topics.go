@@ -18,8 +18,8 @@ import (
 
 // Topics implements kafkaadmin.Topics.
 type Topics struct {
-	Catalog        *catalog.Catalog
-	MaxMessageSize int
+	Catalog *catalog.Catalog
+	topicconfig.Limits
 	// CheckNewName applies Kafka's rules for names.
 	CheckNewName func(naming.TopicName) error
 	// ConfigsOf returns what decides the configs of a topic.
@@ -56,7 +56,7 @@ func (t *Topics) change(configs topicconfig.Configs, changes map[string]*string)
 			return invalidConfig{err}
 		}
 	}
-	if err := configs.Check(before, t.MaxMessageSize); err != nil {
+	if err := configs.Check(before, t.Limits); err != nil {
 		return invalidConfig{err}
 	}
 	return nil

@@ -26,7 +26,7 @@ const (
 	maxCompactionLag  = "max.compaction.lag.ms"
 	minCompactionLag  = "min.compaction.lag.ms"
 	minInsyncReplicas = "min.insync.replicas"
-	remoteStorage     = "remote.storage.enable"
+	remoteStorage     = policy.ConfigRemoteStorage
 	maxMessageBytes   = "max.message.bytes"
 	timestampType     = "message.timestamp.type"
 	retentionBytes    = policy.ConfigRetentionBytes
@@ -86,8 +86,8 @@ var definitionTable = []definition{
 	{name: "follower.replication.throttled.replicas", kind: kmsg.ConfigTypeList},
 	integer("index.interval.bytes", "4096", 0, math.MaxInt32, ""),
 	{name: "leader.replication.throttled.replicas", kind: kmsg.ConfigTypeList},
-	long("local.retention.bytes", "-2", -2, ""),
-	long("local.retention.ms", "-2", -2, ""),
+	long(policy.ConfigLocalRetentionBytes, "-2", -2, ""),
+	long(policy.ConfigLocalRetentionMs, "-2", -2, ""),
 	long(maxCompactionLag, never, 1, "log.cleaner.max.compaction.lag.ms"),
 	integer(maxMessageBytes, "1048588", 0, math.MaxInt32, "message.max.bytes"),
 	{name: "message.downconversion.enable", kind: kmsg.ConfigTypeBoolean, retired: true},
@@ -100,7 +100,7 @@ var definitionTable = []definition{
 	long(minCompactionLag, "0", 0, "log.cleaner.min.compaction.lag.ms"),
 	integer(minInsyncReplicas, "1", 1, math.MaxInt32, "min.insync.replicas"),
 	boolean("preallocate", ""),
-	boolean("remote.log.copy.disable", ""),
+	boolean(policy.ConfigRemoteCopyDisable, ""),
 	boolean("remote.log.delete.on.disable", ""),
 	boolean(remoteStorage, ""),
 	long(retentionBytes, "-1", math.MinInt64, "log.retention.bytes"),

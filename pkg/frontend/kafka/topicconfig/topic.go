@@ -40,18 +40,37 @@ func New(c Configs, maxMessageSize int) Topic {
 	}}
 }
 
+// Limits are what the broker can do.
+type Limits struct {
+	MaxMessageSize int
+	HasStore       bool
+}
+
 // Check refuses configs that could not act as they do in Kafka. It looks only at those that differ from before, so that a topic
 // which has such a config already can still be changed.
-func (c Configs) Check(before Configs, maxMessageSize int) error {
+func (c Configs) Check(before Configs, limits Limits) error {
 	changed := func(name string) bool { return c[name] != before[name] }
+	maxMessageSize := limits.MaxMessageSize
 	switch {
-	case changed(remoteStorage) && c[remoteStorage] == "true":
-		return fmt.Errorf("%w: %s cannot be true, since the cluster has no tiered storage", ErrInvalid, remoteStorage)
+	case changed(remoteStorage) && c[remoteStorage] == "true" && !limits.HasStore:
+		return fmt.Errorf("%w: %s cannot be true, since the brokers have no object store", ErrInvalid, remoteStorage)
 	case changed(maxMessageBytes) && c[maxMessageBytes] != "" && c.number(maxMessageBytes) > int64(maxMessageSize):
 		return fmt.Errorf("%w: %s is %s, and must be at most the brokers' maxMessageSize, %d",
 			ErrInvalid, maxMessageBytes, c[maxMessageBytes], maxMessageSize)
 	case (changed(minCompactionLag) || changed(maxCompactionLag)) && c.number(minCompactionLag) > c.number(maxCompactionLag):
 		return fmt.Errorf("%w: %s must be at most %s", ErrInvalid, minCompactionLag, maxCompactionLag)
+	}
+	return c.checkLocalRetention(changed)
+}
+
+// checkLocalRetention refuses a local retention beyond the whole, which would keep less than it says.
+func (c Configs) checkLocalRetention(changed func(string) bool) error {
+	for _, pair := range [][2]string{{policy.ConfigLocalRetentionMs, retentionMs}, {policy.ConfigLocalRetentionBytes, retentionBytes}} {
+		local, total := c.number(pair[0]), c.number(pair[1])
+		applies := c[remoteStorage] == "true" && (changed(remoteStorage) || changed(pair[0]) || changed(pair[1]))
+		if applies && total >= 0 && (local == -1 || local > total) {
+			return fmt.Errorf("%w: %s must be at most %s", ErrInvalid, pair[0], pair[1])
+		}
 	}
 	return nil
 }

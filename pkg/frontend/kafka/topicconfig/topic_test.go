@@ -134,3 +134,31 @@ func TestKeysExpireOnlyWhereTheConfigsHaveSaidDelete(t *testing.T) {
 	topic.Own.CompactionThreshold = nil // Pulsar's REST API has removed it, and the compacted messages stay
 	expire("flush.ms=1", false)
 }
+
+func TestRemoteStorageAndLocalRetention(t *testing.T) {
+	const remote = "remote.storage.enable=true "
+	for _, c := range []struct {
+		before, after string
+		hasStore      bool
+		refusal       string
+	}{
+		{"", remote, false, "no object store"},
+		{"", "remote.storage.enable=false local.retention.ms=-1", false, ""},
+		{remote, remote + "flush.ms=1", false, ""},
+		{"", remote, true, ""},
+		{"", remote + "local.retention.ms=604800000", true, ""},
+		{"", remote + "local.retention.ms=604800001", true, "local.retention.ms must be at most retention.ms"},
+		{"", remote + "local.retention.ms=-1", true, "local.retention.ms must be at most retention.ms"},
+		{"", remote + "local.retention.ms=-1 retention.ms=-1", true, ""},
+		{"", remote + "local.retention.bytes=9", true, ""},
+		{"", remote + "local.retention.bytes=9 retention.bytes=8", true, "local.retention.bytes must be at most retention.bytes"},
+		{remote + "local.retention.ms=9", remote + "local.retention.ms=9 retention.ms=8", true, "at most retention.ms"},
+		{"local.retention.ms=-1", remote + "local.retention.ms=-1", true, "at most retention.ms"},
+		{remote + "local.retention.ms=-1", remote + "local.retention.ms=-1 flush.ms=1", true, ""},
+	} {
+		err := configsOf(t, c.after).Check(configsOf(t, c.before), Limits{MaxMessageSize: brokerLimit, HasStore: c.hasStore})
+		if errors.Is(err, ErrInvalid) != (c.refusal != "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

@@ -51,6 +51,8 @@ export interface Figures extends Rates {
   backlog: number;
   backlogBytes: number;
   storageBytes: number;
+  offloadedBytes?: number;
+  storeOnlyBytes?: number;
   producers: number;
   consumers: number;
   subscriptions: number;
@@ -181,6 +183,7 @@ export interface Overview {
   brokers?: Broker[];
   bookies?: Bookie[];
   groups?: RaftGroup[];
+  backups?: { last: number; bytes: number; intervalSeconds: number };
 }
 
 export interface Data {

@@ -1,7 +1,7 @@
 import { getOverview, getSubscriptions, getTopics, listPause } from '../api/admin.js';
 import { session } from '../api/session.js';
 import { h, render } from '../lib/dom.js';
-import { byteRate, bytes, compact, count, millis, plural, rate, sentence } from '../lib/format.js';
+import { ago, byteRate, bytes, compact, count, duration, millis, plural, rate, sentence } from '../lib/format.js';
 import { links } from '../lib/links.js';
 import { stateColumns, subscriptionKey, subscriptionLink } from '../ui/backlog.js';
 import { chart } from '../ui/chart.js';
@@ -54,17 +54,18 @@ function troubles({ warnings, brokers = [], bookies = [], groups = [] }) {
 }
 
 /** @param {Overview} overview */
-function summary({ totals, brokers, bookies }) {
+function summary({ totals, brokers, bookies, backups }) {
   const link = (/** @type {string} */ href, /** @type {number} */ n) => h('a', { href }, count(n));
   const stuck = totals.stuckSubscriptions ? h('a', { class: 'bad', href: links.subscriptions({ state: 'stuck' }) }, `${count(totals.stuckSubscriptions)} stuck`) : 'none stuck';
   const groups = totals.kafkaGroups > 0 && h('div', {}, 'with ', h('a', { href: links.groups }, plural(totals.kafkaGroups, 'Kafka group')));
   return figures([
     !!brokers && ['Brokers', link(links.brokers, brokers.length), `${brokers.filter(({ ready }) => ready).length} ready`],
     !!bookies && ['Bookies', link(links.bookies, bookies.length), `${bookies.filter(({ state }) => state === 'writable').length} writable`],
-    ['Topics', link(links.topics(), totals.topics), `${bytes(totals.storageBytes)} stored`],
+    ['Topics', link(links.topics(), totals.topics), [`${bytes(totals.storageBytes)} stored`, !!totals.offloadedBytes && h('div', {}, `${bytes(totals.offloadedBytes)} in an object store`)]],
     ['Subscriptions', link(links.subscriptions(), totals.subscriptions), [groups, stuck]],
     ['Producers', count(totals.producers), `${rate(totals.msgRateIn)} in`],
     ['Consumers', count(totals.consumers), `${rate(totals.msgRateOut)} out`],
+    !!backups && ['Last backup', backups.last ? ago(backups.last) : 'none', backups.intervalSeconds ? `every ${duration(backups.intervalSeconds)}` : 'not scheduled'],
   ]);
 }
 

@@ -66,7 +66,7 @@ function entered({ parts, value: make }, values) {
  * @param {() => void} done
  */
 function edit(policy, level, done) {
-  const { title, parts, destroys } = kindOf(policy);
+  const { title, parts, destroys, hasMoreFields } = kindOf(policy);
   const { path = '', method = 'POST', parameter } = policy;
   formDialog({
     title, verb: `Set for the ${level}`, done,
@@ -76,7 +76,8 @@ function edit(policy, level, done) {
       parts?.map((part) => partField(part, partsOf(policy.value)[part.key])) ?? field('Value as JSON', textArea('json', JSON.stringify(policy.value, null, 2), { rows: 6 })),
     ],
     async submit(values) {
-      const value = entered(kindOf(policy), values);
+      const given = entered(kindOf(policy), values);
+      const value = hasMoreFields ? { ...partsOf(policy.value), ...partsOf(given) } : given;
       await (parameter ? change(method, `${path}${path.includes('?') ? '&' : '?'}${parameter}=${encodeURIComponent(String(value))}`) : change(method, path, value));
       return `${title}: ${inWords(policy, value)}.`;
     },

@@ -1,4 +1,4 @@
-import { bytes, count, duration } from '../lib/format.js';
+import { bytes, count, duration, sentence } from '../lib/format.js';
 
 /**
  * How the console names, shows and edits each policy. One that is not here is shown and edited as JSON.
@@ -16,11 +16,13 @@ import { bytes, count, duration } from '../lib/format.js';
  * @property {Part[]} [parts]
  * @property {(parts: Record<string, unknown>) => string} [words]
  * @property {(parts: Record<string, unknown>) => unknown} [value] makes the value, if that is not just its parts
+ * @property {boolean} [hasMoreFields] the value may have fields without a part, which an edit keeps
  * @property {string} [destroys] what a stricter value deletes
  */
 
 const keeping = 'Keeping messages';
 const limits = 'Rates and limits';
+const tiered = 'Tiered storage';
 export const others = 'Clients and schemas';
 
 /** @type {(n: unknown, format: (n: number) => string) => string | false} */
@@ -73,6 +75,19 @@ const dispatchRate = (title) => ({
     per(v.ratePeriodInSecond) + (v.relativeToPublishRate ? ' more than is published' : '')),
 });
 
+const neverHint = '-1: never.';
+/** @type {(n: unknown, format: (n: number) => string) => string} */
+const orNever = (n, format) => (Number(n) < 0 ? 'never' : `after ${format(Number(n))}`);
+const inMillis = (/** @type {number} */ n) => duration(n / 1000);
+
+/** @type {(title: string, label: string, format: (n: number) => string) => Kind} */
+const offloadAfter = (title, label, format) => ({
+  title,
+  group: tiered,
+  parts: [{ key: '', label, initial: -1, hint: neverHint }],
+  words: (v) => (v[''] === undefined ? 'Not set' : sentence(orNever(v[''], format)).replace(/\.$/, '')),
+});
+
 /** @type {Record<string, Kind>} */
 export const kinds = {
   retention: {
@@ -104,6 +119,28 @@ export const kinds = {
     words: (v) => (v.deleteWhileInactive ? `Deleted after ${duration(Number(v.maxInactiveDurationSeconds))}` : 'Kept'),
   },
   compactionThreshold: after('Compaction', 'New bytes', bytes),
+  offloadPolicies: {
+    title: 'Offloading',
+    group: tiered,
+    hasMoreFields: true,
+    parts: [
+      { key: 'managedLedgerOffloadThresholdInBytes', label: 'Beyond bytes', initial: -1, hint: neverHint },
+      { key: 'managedLedgerOffloadThresholdInSeconds', label: 'After seconds', initial: -1, hint: neverHint },
+      { key: 'managedLedgerOffloadDeletionLagInMillis', label: 'Milliseconds until the bookies’ copy goes', initial: 14_400_000, hint: neverHint },
+    ],
+    words({ managedLedgerOffloadThresholdInBytes: size, managedLedgerOffloadThresholdInSeconds: age, managedLedgerOffloadDeletionLagInMillis: lag, ...rest }) {
+      const store = rest.s3ManagedLedgerOffloadBucket || rest.managedLedgerOffloadBucket;
+      return [
+        size !== undefined && `By size: ${orNever(size, bytes)}.`,
+        age !== undefined && `By age: ${orNever(age, duration)}.`,
+        lag !== undefined && `Off the bookies: ${orNever(lag, inMillis)}.`,
+        store && `Store: ${store}.`,
+      ].filter(Boolean).join(' ').replace(/\.$/, '') || 'Not set';
+    },
+  },
+  offloadThreshold: offloadAfter('Offloading by size, older form', 'Bytes', bytes),
+  offloadThresholdInSeconds: offloadAfter('Offloading by age, older form', 'Seconds', duration),
+  offloadDeletionLagMs: offloadAfter('Lag of offloading, older form', 'Milliseconds', inMillis),
   publishRate: {
     title: 'Publish rate',
     group: limits,

@@ -56,6 +56,7 @@ function summary({ topic: t }) {
     ['Out', rate(t.msgRateOut), byteRate(t.bytesRateOut)],
     ['Backlog', known(count(t.backlog)), known(bytes(t.backlogBytes))],
     ['Stored', known(bytes(t.storageBytes)), t.partitions > 0 && plural(t.partitions, 'partition')],
+    !!t.offloadedBytes && ['In an object store', bytes(t.offloadedBytes), `${bytes(t.storageBytes - (t.storeOnlyBytes ?? 0))} on the bookies`],
     ['Consumers', count(t.consumers), plural(t.subscriptions, 'subscription')],
     ['Brokers', t.open ? count(t.brokers.length) : '–', t.open ? t.brokers.length === 1 && t.brokers[0] : 'nobody has it open'],
   ]);

@@ -1,0 +1,62 @@
+package manifest
+
+import (
+	"context"
+	"crypto/rand"
+	"strings"
+
+	"geminga/pkg/messaging/archive"
+	"geminga/pkg/storage/objectstore"
+)
+
+const holdsPrefix = "holds/"
+
+// Hold says that one cluster needs objects that another has written, which then does not delete them. A hold never changes: its
+// holder writes another, and deletes the first.
+type Hold struct {
+	Key    string `json:"-"`
+	Source string `json:"source"` // the UUID of the cluster that owns the objects
+	Holder string `json:"holder"`
+}
+
+// ListHolds returns all holds in a store.
+func ListHolds(ctx context.Context, store objectstore.Store) (holds []Hold, _ error) {
+	objects, err := store.List(ctx, holdsPrefix)
+	for _, o := range objects {
+		if names := strings.Split(o.Key, "/"); len(names) == 4 && !strings.Contains(names[3], ".") { // else a temporary file
+			holds = append(holds, Hold{o.Key, names[1], names[2]})
+		}
+	}
+	return holds, err
+}
+
+// Read returns the series that are held.
+func (h Hold) Read(ctx context.Context, store objectstore.Store) (series []archive.Series, _ error) {
+	data, err := objectstore.ReadAll(ctx, store, h.Key)
+	if err != nil {
+		return nil, err
+	}
+	return series, decode(h.Key, data, &series)
+}
+
+// WriteHolds has a cluster hold those of the series that others own.
+func WriteHolds(ctx context.Context, store objectstore.Store, holder string, series []archive.Series) error {
+	bySource := map[string][]archive.Series{}
+	for _, s := range series {
+		if s.Cluster != holder {
+			bySource[s.Cluster] = append(bySource[s.Cluster], s)
+		}
+	}
+	for source, held := range bySource {
+		key := holdsPrefix + source + "/" + holder + "/" + rand.Text()
+		data, err := encode(held)
+		if err == nil {
+			err = archive.PutVerified(ctx, store, key, data)
+		}
+		if err != nil {
+			_ = store.Delete(context.WithoutCancel(ctx), key) // a damaged hold would keep its source from deleting anything
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,193 @@
+package manifest
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"geminga/pkg/messaging/archive"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/objectstore"
+)
+
+// Version is that of the format. A build refuses a backup with a higher one.
+const Version = 1
+
+// Errors of reading a backup.
+var (
+	ErrNoBackup    = errors.New("the store has no such backup")
+	ErrLaterFormat = errors.New("the backup was written by a later build")
+)
+
+const (
+	backupsPrefix  = "backups/"
+	summarySuffix  = ".json"
+	manifestSuffix = ".manifest"
+)
+
+// Summary describes a backup.
+type Summary struct {
+	Version     int       `json:"version"`
+	ID          string    `json:"id"`
+	Cluster     string    `json:"cluster"` // its UUID
+	ClusterName string    `json:"clusterName"`
+	Time        time.Time `json:"time"` // of the cut
+	Partitions  int       `json:"partitions"`
+	Bytes       int64     `json:"bytes"`    // of all messages
+	NewBytes    int64     `json:"newBytes"` // that this backup has uploaded
+	SHA256      string    `json:"manifestSha256"`
+	Warnings    []string  `json:"warnings,omitempty"`
+}
+
+// NewID returns the id of a backup that begins now. Ids sort by time.
+func NewID(now time.Time) string {
+	return strings.Replace(now.UTC().Format("20060102-150405.000"), ".", "-", 1) + strings.ToLower(rand.Text()[:4])
+}
+
+func (s *Summary) key(suffix string) string { return backupsPrefix + s.Cluster + "/" + s.ID + suffix }
+
+// Manifest is the content of a backup. It is stored as JSON in gzip.
+type Manifest struct {
+	// LastLedger is the highest ledger id that the cluster had given out.
+	LastLedger ledger.ID `json:"lastLedger"`
+	// Lists are those of topics and of coordinators, by their keys. All their ledgers are closed and have a Copy.
+	Lists map[string]*ledgerlist.Info `json:"lists"`
+	// Records are all other keys with their values. Cursors have their state in them.
+	Records map[string][]byte `json:"records"`
+	// Committing are the transactions of Kafka's producers that are committed, and whose end may not have reached their groups.
+	Committing []KafkaTransaction `json:"committing,omitempty"`
+}
+
+// KafkaTransaction names a transaction as a group knows it.
+type KafkaTransaction struct {
+	ProducerID int64  `json:"producerId"`
+	Serial     uint64 `json:"serial"`
+}
+
+// LedgersOf yields the ledgers of a list that have entries, the compacted one too.
+func LedgersOf(list *ledgerlist.Info) iter.Seq[ledgerlist.Ledger] {
+	return func(yield func(ledgerlist.Ledger) bool) {
+		for _, l := range list.Ledgers {
+			if !yield(l) {
+				return
+			}
+		}
+		if c := list.Compacted; c != nil && c.Entries > 0 {
+			yield(c.Ledger())
+		}
+	}
+}
+
+// Ledgers returns those of all lists.
+func (m *Manifest) Ledgers() (all []ledgerlist.Ledger) {
+	for _, key := range slices.Sorted(maps.Keys(m.Lists)) {
+		all = slices.AppendSeq(all, LedgersOf(m.Lists[key]))
+	}
+	return all
+}
+
+func encode(value any) ([]byte, error) {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	err := errors.Join(json.NewEncoder(w).Encode(value), w.Close())
+	return b.Bytes(), err
+}
+
+func decode(key string, data []byte, value any) error {
+	r, err := gzip.NewReader(bytes.NewReader(data))
+	if err == nil {
+		data, err = io.ReadAll(r) // to its end, where the checksum is
+	}
+	if err == nil {
+		err = json.Unmarshal(data, value)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %s: %w", archive.ErrDamaged, key, err)
+	}
+	return nil
+}
+
+func digest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
+
+// Write stores the manifest of a backup, and notes its checksum in the summary. Publish must follow.
+func Write(ctx context.Context, store objectstore.Store, s *Summary, m *Manifest) error {
+	data, err := encode(m)
+	if err != nil {
+		return err
+	}
+	s.Version, s.SHA256 = Version, digest(data)
+	return archive.PutVerified(ctx, store, s.key(manifestSuffix), data)
+}
+
+// Publish makes a backup exist.
+func Publish(ctx context.Context, store objectstore.Store, s *Summary) error {
+	data, err := json.MarshalIndent(s, "", "  ")
+	if err != nil {
+		return err
+	}
+	return archive.PutVerified(ctx, store, s.key(summarySuffix), data)
+}
+
+// Read returns the manifest of a backup.
+func Read(ctx context.Context, store objectstore.Store, s *Summary) (*Manifest, error) {
+	if s.Version > Version {
+		return nil, fmt.Errorf("%w: %s has format %d, and this build reads %d", ErrLaterFormat, s.ID, s.Version, Version)
+	}
+	data, err := objectstore.ReadAll(ctx, store, s.key(manifestSuffix))
+	if err != nil {
+		return nil, err
+	}
+	if digest(data) != s.SHA256 {
+		return nil, fmt.Errorf("%w: %s has a wrong checksum", archive.ErrDamaged, s.key(manifestSuffix))
+	}
+	m := &Manifest{}
+	return m, decode(s.key(manifestSuffix), data, m)
+}
+
+// Delete removes a backup. The objects of its ledgers are left to the collector.
+func Delete(ctx context.Context, store objectstore.Store, s *Summary) error {
+	if err := store.Delete(ctx, s.key(summarySuffix)); err != nil {
+		return err
+	}
+	return store.Delete(ctx, s.key(manifestSuffix))
+}
+
+func unfinishedKey(cluster string) string { return backupsPrefix + cluster + "/unfinished" }
+
+// WriteUnfinished notes the ledgers that a backup has uploaded so far. With none it removes the note.
+func WriteUnfinished(ctx context.Context, store objectstore.Store, cluster string, ledgers []ledgerlist.Ledger) error {
+	if len(ledgers) == 0 {
+		return store.Delete(ctx, unfinishedKey(cluster))
+	}
+	data, err := encode(ledgers)
+	if err != nil {
+		return err
+	}
+	return store.Put(ctx, unfinishedKey(cluster), data)
+}
+
+// ReadUnfinished returns what WriteUnfinished has noted. A damaged note counts as none, which only costs uploads.
+func ReadUnfinished(ctx context.Context, store objectstore.Store, cluster string) (ledgers []ledgerlist.Ledger, _ error) {
+	data, err := objectstore.ReadAll(ctx, store, unfinishedKey(cluster))
+	switch {
+	case errors.Is(err, objectstore.ErrNotFound):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case decode(unfinishedKey(cluster), data, &ledgers) != nil:
+		return nil, nil //nolint:nilerr // see above
+	}
+	return ledgers, nil
+}

@@ -1,0 +1,44 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+)
+
+func (s *Service) setUpMetrics() error {
+	meter := s.env.MeterProvider.Meter("geminga/pkg/broker/backup")
+	var errs []error
+	gauge := func(name, unit, help string) metric.Int64Observable {
+		g, err := meter.Int64ObservableGauge("geminga.backup."+name, metric.WithUnit(unit), metric.WithDescription(help))
+		errs = append(errs, err)
+		return g
+	}
+	age := gauge("age", "s", "Time since the cut of the newest backup. With a schedule and no backup, since the broker's start.")
+	interval := gauge("interval", "s", "The setting backupIntervalSeconds.")
+	size := gauge("size", "By", "Messages in the newest backup.")
+	failing := gauge("failing", "{job}", "1 while the last attempt of a job has failed: backup, or collect.")
+	_, err := meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+		s.mu.Lock()
+		status, synced := s.mu.status, s.mu.synced
+		s.mu.Unlock()
+		if !synced {
+			return nil
+		}
+		if last := status.Last; last != nil {
+			o.ObserveInt64(age, int64(time.Since(last.Time).Seconds()))
+			o.ObserveInt64(size, last.Bytes)
+		} else if s.opts.Interval > 0 {
+			o.ObserveInt64(age, int64(time.Since(s.started).Seconds()))
+		}
+		o.ObserveInt64(interval, int64(s.opts.Interval.Seconds()))
+		for job, failure := range map[string]string{"backup": status.LastError, "collect": status.CollectError} {
+			o.ObserveInt64(failing, int64(min(len(failure), 1)), metric.WithAttributes(attribute.String("work", job)))
+		}
+		return nil
+	}, age, interval, size, failing)
+	return errors.Join(append(errs, err)...)
+}

@@ -1,0 +1,274 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"geminga/pkg/broker/backup/gate"
+	"geminga/pkg/broker/backup/manifest"
+	"geminga/pkg/broker/metastore"
+	"geminga/pkg/broker/tiering"
+	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/objectstore"
+	"geminga/pkg/sys/jobs"
+)
+
+const statusKey = metadata.BackupPrefix + "status"
+
+// Options are the settings of backups.
+type Options struct {
+	Store    string        // backupStore; empty: the first
+	Interval time.Duration // backupIntervalSeconds; 0: only by hand
+	// Retention is backupRetentionHours. The newest backup stays however old it is. 0: all stay.
+	Retention time.Duration
+	// CollectInterval is objectStoreCollectIntervalSeconds. The default is an hour.
+	CollectInterval time.Duration
+}
+
+// Env is what the service needs from its broker.
+type Env struct {
+	Stores   *tiering.Stores
+	Metadata *metastore.Store
+	Gate     *gate.Gate
+	// Bookies are not those that the Gate guards.
+	Bookies     sharedlog.Bookies
+	LastEntry   func(ledger.Ref, func(ledger.EntryID, error))
+	ClusterName string
+	// IsLeader reports that this broker runs the schedule. Two that think so do no harm.
+	IsLeader func() bool
+	// Locate gives a topic's bundle an owner, whose sweeper then applies the topic's policies.
+	Locate func(context.Context, naming.TopicName) error
+
+	Logger        *slog.Logger
+	MeterProvider metric.MeterProvider
+}
+
+// Status is what the cluster knows of its backups without asking a store.
+type Status struct {
+	Last        *manifest.Summary `json:"last,omitempty"` // the newest that has succeeded
+	LastAttempt time.Time         `json:"lastAttempt,omitzero"`
+	LastError   string            `json:"lastError,omitempty"` // of that attempt
+	Collected   time.Time         `json:"collected,omitzero"`  // when objects were last collected
+	// CollectError says why that has failed.
+	CollectError string `json:"collectError,omitempty"`
+}
+
+// Service is the part of one broker. Its methods may be called from any goroutine; those with a context block.
+type Service struct {
+	opts    Options
+	env     Env
+	life    context.Context
+	started time.Time
+	groups  atomic.Pointer[GroupReader]
+	running sync.WaitGroup // the jobs
+
+	mu struct {
+		sync.Mutex
+		status   Status
+		synced   bool
+		deferred map[string]bool      // keys
+		jobs     map[string]time.Time // when this broker has last seen each change, by key
+	}
+}
+
+// New returns a service that does nothing before Run.
+func New(o Options, env Env) (*Service, error) {
+	var err error
+	o.Store, err = env.Stores.Choose(o.Store, "")
+	if err != nil {
+		return nil, fmt.Errorf("backupStore: %w", err)
+	}
+	o.CollectInterval = cmp.Or(o.CollectInterval, time.Hour)
+	s := &Service{opts: o, env: env, life: env.Metadata.Life.Context, started: time.Now()}
+	s.mu.deferred, s.mu.jobs = map[string]bool{}, map[string]time.Time{}
+	return s, s.setUpMetrics()
+}
+
+// Options returns those in force.
+func (s *Service) Options() Options { return s.opts }
+
+// Changed is the callback of a watch on metadata.BackupPrefix.
+func (s *Service) Changed(items []metadata.Item, synced bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.synced = s.mu.synced || synced
+	for _, item := range items {
+		switch {
+		case item.Key == gate.LeaseKey:
+			s.env.Gate.Changed(item)
+		case item.Key == statusKey:
+			s.mu.status = decodeStatus(item)
+		case item.Version == 0:
+			delete(s.mu.deferred, item.Key)
+			delete(s.mu.jobs, item.Key)
+		case strings.HasPrefix(item.Key, gate.DeferredPrefix):
+			s.mu.deferred[item.Key] = true
+		case strings.HasPrefix(item.Key, jobsPrefix):
+			s.mu.jobs[item.Key] = time.Now()
+		}
+	}
+}
+
+func decodeStatus(item metadata.Item) (status Status) {
+	_ = json.Unmarshal(item.Value, &status) // it is absent at first
+	return status
+}
+
+// Status reads it from the metadata.
+func (s *Service) Status(ctx context.Context) (Status, error) {
+	item, err := s.env.Metadata.Get(ctx, statusKey)
+	return decodeStatus(item), err
+}
+
+// KnownStatus is Status as far as the watch has brought it. It does not block.
+func (s *Service) KnownStatus() Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.status
+}
+
+// editStatus is for the holder of the lease.
+func (s *Service) editStatus(ctx context.Context, edit func(*Status)) error {
+	return s.env.Metadata.Retry(ctx, func(ctx context.Context) error {
+		item, err := s.env.Metadata.Get(ctx, statusKey)
+		if err != nil {
+			return err
+		}
+		status := decodeStatus(item)
+		edit(&status)
+		return s.env.Metadata.Put(ctx, statusKey, item.Version, status, metastore.ErrConflict)
+	})
+}
+
+func textOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	return fmt.Sprintf("%.4000s", err)
+}
+
+// retryAfter is the most that a failed backup or collection waits for its next attempt.
+const retryAfter = 5 * time.Minute
+
+func due(last time.Time, failure string, interval time.Duration) bool {
+	if failure != "" {
+		interval = min(interval, retryAfter)
+	}
+	return interval > 0 && time.Since(last) >= interval
+}
+
+// Run takes the backups and collects the objects that are due, until the broker closes. Then it waits for the jobs.
+func (s *Service) Run() {
+	defer s.running.Wait()
+	tick := min(time.Minute, s.opts.CollectInterval, cmp.Or(s.opts.Interval/4, time.Hour))
+	for jobs.Receive(s.life, time.After(tick)) {
+		s.mu.Lock()
+		status, synced, deferred := s.mu.status, s.mu.synced, len(s.mu.deferred) > 0
+		s.mu.Unlock()
+		if !synced || !s.env.IsLeader() || s.env.Metadata.Life.Leaving.Load() {
+			continue
+		}
+		s.forgetOldJobs()
+		if deferred || s.backupDue(&status) || s.collectDue(&status) {
+			if err := s.withLease(s.life, s.doWhatIsDue); err != nil && s.life.Err() == nil {
+				s.env.Logger.Warn("scheduled work on backups has failed, and will be tried again", "reason", err)
+			}
+		}
+	}
+}
+
+func (s *Service) backupDue(st *Status) bool {
+	return due(st.LastAttempt, st.LastError, s.opts.Interval)
+}
+
+func (s *Service) collectDue(st *Status) bool {
+	return due(st.Collected, st.CollectError, s.opts.CollectInterval)
+}
+
+// doWhatIsDue reads the status again, since another broker may have held the lease meanwhile.
+func (s *Service) doWhatIsDue(ctx context.Context, l *lease) error {
+	status, err := s.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if s.backupDue(&status) {
+		_, err = s.take(ctx, l, s.opts.Store, &progress{})
+	}
+	if s.collectDue(&status) {
+		_, failed := s.collectAll(ctx, l, s.opts.Retention)
+		err = errors.Join(err, failed)
+	}
+	return errors.Join(err, s.deleteDeferred(ctx))
+}
+
+// deleteDeferred deletes the ledgers that brokers have kept for a backup. It is for the holder of the lease, outside a backup.
+func (s *Service) deleteDeferred(ctx context.Context) error {
+	items, err := s.env.Metadata.List(ctx, gate.DeferredPrefix)
+	if err != nil {
+		return err
+	}
+	var failed sync.Map // by group; one that does not answer is not asked for each of its ledgers
+	return jobs.Each(len(items), func(i int) error {
+		ref, err := gate.Deferred(items[i].Key)
+		if _, down := failed.Load(ref.Group); down || err != nil {
+			return err
+		}
+		if err := jobs.AwaitErr(ctx, "delete "+ref.String(), func(done func(error)) { s.env.Bookies.Delete(ref, done) }); err != nil {
+			failed.Store(ref.Group, true)
+			return err
+		}
+		_, err = s.env.Metadata.Commit(ctx, metadata.Txn{}.Then(metadata.Delete(items[i].Key)))
+		return err
+	})
+}
+
+// store returns the store of a request, in which an empty name means that of the backups.
+func (s *Service) store(name string) (string, objectstore.Store, error) {
+	name = cmp.Or(name, s.opts.Store)
+	store, err := s.env.Stores.Named(name)
+	return name, store, err
+}
+
+// Listing is what a store has of backups.
+type Listing struct {
+	Store   string             `json:"store"`
+	Cluster string             `json:"cluster"` // the UUID of the one that answers
+	Backups []manifest.Summary `json:"backups"` // of all clusters, oldest first
+	Holds   []manifest.Hold    `json:"holds"`
+}
+
+// List asks a store for its backups. One that cannot be read has only its id and a warning.
+func (s *Service) List(ctx context.Context, storeName string) (*Listing, error) {
+	name, store, err := s.store(storeName)
+	if err != nil {
+		return nil, err
+	}
+	uuid, noUUID := s.env.Stores.UUID(ctx)
+	folder, err := manifest.List(ctx, store, "")
+	if err = cmp.Or(noUUID, err); err != nil {
+		return nil, err
+	}
+	jobs.All(len(folder.Backups), func(i int) {
+		if err := manifest.ReadSummary(ctx, store, &folder.Backups[i]); err != nil {
+			folder.Backups[i].Warnings = []string{err.Error()}
+		}
+	})
+	holds, err := manifest.ListHolds(ctx, store)
+	slices.SortFunc(holds, func(a, b manifest.Hold) int { return strings.Compare(a.Key, b.Key) })
+	holds = slices.CompactFunc(holds, func(a, b manifest.Hold) bool { return a.Source == b.Source && a.Holder == b.Holder })
+	return &Listing{name, uuid, append([]manifest.Summary{}, folder.Backups...), append([]manifest.Hold{}, holds...)}, err
+}

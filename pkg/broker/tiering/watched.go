@@ -1,0 +1,158 @@
+package tiering
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"geminga/pkg/messaging/archive"
+	"geminga/pkg/storage/objectstore"
+)
+
+// A request may take requestTime, and a second more for each slowestRate bytes, so that a store that hangs is noticed.
+const (
+	requestTime = 20 * time.Second
+	slowestRate = 256 << 10
+	listTime    = 30 * time.Minute // for all pages of a listing of many ledgers
+	warnEvery   = time.Minute
+)
+
+type operation int
+
+const (
+	putting operation = iota
+	getting
+	listing
+	deleting
+	checking
+	operations
+)
+
+func (o operation) String() string { return [...]string{"put", "get", "list", "delete", "check"}[o] }
+
+// watched is a store whose requests are bounded in time and counted.
+type watched struct {
+	named Store
+	log   *slog.Logger
+
+	requests, failures [operations]atomic.Int64
+	written, read      atomic.Int64
+	warned             atomic.Int64 // Unix seconds
+	lastFailure        atomic.Pointer[failure]
+}
+
+type failure struct {
+	at  time.Time
+	err error
+}
+
+func timeFor(bytes int64) time.Duration {
+	return requestTime + time.Duration(bytes/slowestRate)*time.Second
+}
+
+// count takes the outcome of a request, and returns its error with the store's name.
+func (w *watched) count(op operation, err error) error {
+	w.requests[op].Add(1)
+	return w.failed(op, err)
+}
+
+func (w *watched) failed(op operation, err error) error {
+	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, objectstore.ErrNotFound) {
+		return err
+	}
+	w.failures[op].Add(1)
+	w.lastFailure.Store(&failure{time.Now(), err})
+	now, last := time.Now().Unix(), w.warned.Load()
+	if now-last >= int64(warnEvery.Seconds()) && w.warned.CompareAndSwap(last, now) {
+		w.log.Warn("the object store fails; offloading, backups and reads of old messages wait for it", "operation", op.String(),
+			"error", err)
+	}
+	return fmt.Errorf("%s in %s: %w", op, w.named.Address, err)
+}
+
+func (w *watched) Put(ctx context.Context, key string, data []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, timeFor(int64(len(data))))
+	defer cancel()
+	err := w.named.Put(ctx, key, data)
+	if err == nil {
+		w.written.Add(int64(len(data)))
+	}
+	return w.count(putting, err)
+}
+
+func (w *watched) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	b := &watchedBody{store: w, ctx: ctx, cancel: cancel}
+	b.silence = time.AfterFunc(requestTime, func() { cancel(context.DeadlineExceeded) })
+	var err error
+	b.body, err = w.named.Get(ctx, key, offset, length)
+	if err != nil {
+		err = w.count(getting, b.explain(err))
+		b.end()
+		return nil, err
+	}
+	w.requests[getting].Add(1)
+	return b, nil
+}
+
+// watchedBody ends its request when no byte has come for requestTime.
+type watchedBody struct {
+	store   *watched
+	body    io.ReadCloser
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	silence *time.Timer
+}
+
+func (b *watchedBody) explain(err error) error { return cmp.Or(context.Cause(b.ctx), err) }
+
+func (b *watchedBody) Read(p []byte) (int, error) {
+	b.silence.Reset(requestTime)
+	n, err := b.body.Read(p)
+	b.store.read.Add(int64(n))
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = b.store.failed(getting, b.explain(err))
+	}
+	return n, err
+}
+
+func (b *watchedBody) Close() error {
+	defer b.end()
+	return b.body.Close()
+}
+
+func (b *watchedBody) end() {
+	b.silence.Stop()
+	b.cancel(nil)
+}
+
+func (w *watched) List(ctx context.Context, prefix string) ([]objectstore.Object, error) {
+	limit := requestTime
+	if strings.HasPrefix(prefix, archive.LedgersPrefix) && strings.Count(prefix, "/") <= 2 {
+		limit = listTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	objects, err := w.named.List(ctx, prefix)
+	return objects, w.count(listing, err)
+}
+
+func (w *watched) Delete(ctx context.Context, keys ...string) error {
+	const keysAtOnce = 1000
+	for some := range slices.Chunk(keys, keysAtOnce) {
+		ctx, cancel := context.WithTimeout(ctx, 3*requestTime)
+		err := w.count(deleting, w.named.Delete(ctx, some...))
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,166 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geminga/pkg/cli/session"
+	"geminga/pkg/cli/terminal"
+	"geminga/pkg/cli/units"
+	"geminga/pkg/remote/adminclient"
+)
+
+// restore is one run of the command.
+type restore struct {
+	tenant, namespace, topic, as string
+	request                      adminclient.BackupRequest
+}
+
+// Restore returns the command that brings a backup back.
+func Restore(s *session.Session) *cobra.Command {
+	r := &restore{request: adminclient.BackupRequest{Kind: "restore"}}
+	cmd := s.AdminCommand("restore BACKUP", "Restore a backup into an empty cluster, or a part of it into a running one", r.run)
+	cmd.Long = "No message is copied: the brokers read them from the object store. No topic is overwritten.\n" +
+		"If a restore is cut short, the same command completes it."
+	cmd.Example = "  geminga restore 20260131-140000-250kxqa\n" +
+		"  geminga restore 20260131-140000-250kxqa --topic orders --as orders-restored\n" +
+		"  geminga restore 20260131-140000-250kxqa --namespace acme/shop --skip-existing"
+	f := cmd.Flags()
+	f.StringVar(&r.tenant, "tenant", "", "only this `TENANT`")
+	f.StringVarP(&r.topic, "topic", "t", "", "only this `TOPIC`")
+	f.StringVar(&r.as, "as", "", "another `NAME` for the tenant, the namespace or the topic")
+	f.BoolVar(&r.request.SkipExisting, "skip-existing", false, "leave the topics that exist, and restore the others")
+	f.BoolVar(&r.request.WithReplication, "with-replication", false, "keep geo-replication on, and send what had not been sent")
+	f.StringVar(&r.request.Store, "store", "", "the `NAME` of an object store of the brokers (default: backupStore)")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		// An unset variable of a script must not turn the restore of a part into that of everything.
+		for _, name := range []string{"tenant", "namespace", "topic", "as"} {
+			if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
+				return session.Invalidf("--%s is empty", name)
+			}
+		}
+		r.namespace = s.Flags().Given.Namespace
+		return nil
+	}
+	return cmd
+}
+
+// setScope takes --namespace for the scope, unless it only says where a --topic is.
+func (r *restore) setScope(c session.Call) (err error) {
+	r.request.Backup, r.request.As = c.Args[0], r.as
+	switch {
+	case r.tenant != "" && (r.namespace != "" || r.topic != ""):
+		return session.Invalidf("--tenant goes with neither --namespace nor --topic")
+	case strings.Contains(r.tenant, "/"):
+		return session.Invalidf("%q is no tenant; a namespace is given by --namespace", r.tenant)
+	case r.tenant != "":
+		r.request.Only = r.tenant
+	case r.topic != "":
+		r.request.Only, r.request.As, err = r.topicNames(c)
+	case r.namespace != "":
+		_, err = session.ParseNamespace(r.namespace)
+		r.request.Only = r.namespace
+	case r.as != "":
+		return session.Invalidf("--as needs --tenant, --namespace or --topic")
+	}
+	return err
+}
+
+// topicNames keeps a topic in its namespace if --as names none.
+func (r *restore) topicNames(c session.Call) (only, as string, _ error) {
+	from, err := c.Topic(r.topic)
+	switch {
+	case err != nil || r.as == "":
+		return from.String(), "", err
+	case !strings.Contains(r.as, "/"):
+		return from.String(), from.WithLocal(r.as).String(), nil
+	}
+	to, err := c.Topic(r.as)
+	return from.String(), to.String(), err
+}
+
+func (r *restore) run(ctx context.Context, c session.Call) error {
+	if err := r.setScope(c); err != nil {
+		return err
+	}
+	done, err := runJob(ctx, c, r.request)
+	if err != nil {
+		return err
+	}
+	var notes []string
+	if r.request.Only != "" {
+		notes, err = r.commitOffsets(ctx, c)
+		done.Restored.Notes = append(done.Restored.Notes, notes...)
+	}
+	shown := c.Show(done, func() {
+		c.Out.Line("Restored %s with %s, as of %s.", units.Plural(done.Restored.Partitions, "partition"),
+			units.RoughSize(done.Restored.Bytes), done.Backup.Time.Local().Format(time.RFC3339))
+		for _, note := range done.Restored.Notes {
+			c.Out.Line("note: %s", terminal.Escape(note, ""))
+		}
+	})
+	return cmp.Or(err, shown)
+}
+
+// commitOffsets gives Kafka's groups the offsets that they had in the restored topics. It leaves an offset that a group has
+// committed there since, so that the command can be run again.
+func (r *restore) commitOffsets(ctx context.Context, c session.Call) (notes []string, _ error) {
+	offsets, err := c.Admin.BackupOffsets(ctx, r.request)
+	if err != nil {
+		return nil, session.Fail(session.CodeOf(err), fmt.Errorf("the offsets of Kafka's groups are not restored: %w", err),
+			"Run the same command again.")
+	}
+	byGroup := map[string][]adminclient.GroupOffset{}
+	for _, o := range offsets {
+		byGroup[o.Group] = append(byGroup[o.Group], o)
+	}
+	var failed []error
+	for _, id := range slices.Sorted(maps.Keys(byGroup)) {
+		switch n, err := commitMissing(ctx, c, id, byGroup[id]); {
+		case err != nil:
+			failed = append(failed, fmt.Errorf("the group %s has not got its offsets: %w", id, err))
+		case n > 0:
+			notes = append(notes, fmt.Sprintf("The Kafka group %s has its offsets in %s again.", id, units.Plural(n, "partition")))
+		}
+	}
+	if len(failed) == 0 {
+		return notes, nil
+	}
+	return notes, session.Fail(session.CodeOf(failed[0]), errors.Join(failed...),
+		"The topics are restored. If the group is to read them, stop its consumers, and run the same command again.")
+}
+
+func commitMissing(ctx context.Context, c session.Call, id string, offsets []adminclient.GroupOffset) (n int, _ error) {
+	group, err := c.Admin.KafkaGroup(ctx, id)
+	if err != nil && session.CodeOf(err) != session.NotFound {
+		return 0, err
+	}
+	has := map[adminclient.GroupOffset]bool{}
+	for _, p := range group.Partitions {
+		has[adminclient.GroupOffset{Topic: p.Topic, Partition: p.Partition}] = p.Offset != nil
+	}
+	reset := adminclient.GroupReset{Offsets: map[string]map[int]int64{}}
+	for _, o := range offsets {
+		if o.Offset < 0 || has[adminclient.GroupOffset{Topic: o.Topic, Partition: o.Partition}] {
+			continue
+		}
+		if reset.Offsets[o.Topic] == nil {
+			reset.Offsets[o.Topic] = map[int]int64{}
+		}
+		reset.Offsets[o.Topic][o.Partition] = o.Offset
+		n++
+	}
+	if n == 0 {
+		return 0, nil
+	}
+	_, err = c.Admin.ResetKafkaGroup(ctx, id, reset)
+	return n, err
+}
