@@ -22,7 +22,7 @@ AS_BUILD    = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false'
 UNIT        = $(AS_BUILD) $(GO) test -vet=off -timeout 20m
 RACE        = GORACE=atexit_sleep_ms=0 $(GO) test -trimpath -vet=off -timeout 20m -race -tags invariants
 INTEGRATION = cd integration && $(AS_BUILD) $(GO) test -vet=off -count=1
-SUBJECTS    = ./admin ./cli ./cluster ./messaging ./migration ./replication ./scale ./security ./storage ./telemetry
+SUBJECTS    = ./admin ./cli ./cluster ./messaging ./migration ./replication ./scale ./security ./storage ./stores ./telemetry
 RUN_BENCH   = cd integration && $(GO) run ./cmd/bench -bin ../$(BIN)
 RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
 tool        = $(AS_BUILD) $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && $(AS_BUILD) ./$(BIN)/$(1)
@@ -37,7 +37,7 @@ build: ## static binaries in bin/; PGO=off builds faster
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=$(VCS) -pgo=$(PGO) -o $(BIN)/ ./cmd/...
 
 run: build ## broker and bookie in one process on 127.0.0.1: 6650 (Pulsar), 8080 (HTTP); KAFKA=9092 adds Kafka's protocol
-	./$(BIN)/brokerd standalone --data $(RUN_DATA) --set bindAddress=127.0.0.1 --set advertisedAddress=localhost --set transactionCoordinatorEnabled=true$(if $(KAFKA), --set kafkaListeners=PLAINTEXT://:$(KAFKA))
+	./$(BIN)/brokerd standalone --data $(RUN_DATA) --set bindAddress=127.0.0.1 --set advertisedAddress=localhost --set transactionCoordinatorEnabled=true --set objectStores=local=file://$(abspath $(RUN_DATA))-objects$(if $(KAFKA), --set kafkaListeners=PLAINTEXT://:$(KAFKA))
 
 cluster: build ## three bookies and two brokers on 127.0.0.1 to .5, until Ctrl-C; SECURE=1 adds TLS, tokens and authorization; takes KAFKA
 	KAFKA_LISTENER_PORT=$(KAFKA) ./deploy/cluster.sh
@@ -127,7 +127,7 @@ test.bookie: ## clusters of bookies in one process, with invariants
 
 # The detector makes sweeps, properties and clusters several times slower. campaign.race runs them all with it.
 SLOW_IN_RACE     := Random|Sweep|BitFlips|IsPrecise|ConfigureRates|JoinsAndLeaves|AtEveryRequest|LargestStateFits|NeedsRoom|ManyBlocks|NarrowLine|FrozenFollower
-SLOW_IN_RACE     := $(SLOW_IN_RACE)|TakesNoOtherMessage|CompactionCutShort|DueForCompaction|CompactionOfKafka|SingleMessagesOfPulsar|InflatingHasALimit|DamagedInput|TheLogStaysShort|KillsLoseNoCommit
+SLOW_IN_RACE     := $(SLOW_IN_RACE)|TakesNoOtherMessage|CompactionCutShort|DueForCompaction|CompactionOfKafka|SingleMessagesOfPulsar|InflatingHasALimit|DamagedInput|TheLogStaysShort|InPages|KillsLoseNoCommit
 CLUSTERS_IN_RACE := Services|Backfill|Restarts|LeadGoesBack|MoveIsSettledUnderLoad|DamagedRecordIsFetched|CompareWhileWriting|DeletesMakeRoom
 test.race: ## most of both again, with the race detector
 	$(RACE) -skip '$(SLOW_IN_RACE)' $$($(GO) list ./... | grep -vxE 'geminga/pkg(/storage/bookie)?')
@@ -265,6 +265,14 @@ campaign.pulsar: build ## replicate with Pulsar 4.2.4 and 5.0.1, both ways; need
 campaign.bank: build ## transactions of both protocols move amounts for ten minutes, while brokers and bookies are killed
 	$(INTEGRATION) -timeout 60m -v -run '^TestBank$$' ./cluster -bin ../../$(BIN) -bank.for 10m $(ARGS)
 
+campaign.restores: build ## the bank works on while its cluster loses all disks and is restored, twenty times
+	$(INTEGRATION) -timeout 60m -v -run '^TestBankAcrossRestores$$' ./cluster -bin ../../$(BIN) -restores 20 -full $(ARGS)
+
+# The program of SeaweedFS, as from conda-forge.
+WEED ?= weed
+campaign.s3: build ## offloading to a SeaweedFS that loses answers, under kills and moves; needs WEED
+	$(INTEGRATION) -timeout 30m -v ./stores -bin ../../$(BIN) -weed $(WEED) -full $(ARGS)
+
 campaign.migration: build ## move a real Pulsar by docs/operating/migrating.md; needs Maven and Java; ARGS='-migration.pulsar 5.0.1 -secure'
 	$(INTEGRATION) -timeout 60m -v -run '^(TestGuide|TestEstatesOnPulsar)$$' ./migration -bin ../../$(BIN) -migration.pulsar 4.2.4 $(ARGS)
 
@@ -352,6 +360,10 @@ measure.replication: build ## rate and CPU time of geo-replication beside Pulsar
 
 measure.verify: build ## time of geminga migrate verify for a million and ten million messages on Pulsar 5.0.1; needs Maven and Java 21
 	$(INTEGRATION) -timeout 120m -v -run '^TestVerifyTime$$' ./migration -bin ../../$(BIN) -migration.pulsar 5.0.1 -migration.verify 1000000,10000000 $(BENCH)
+
+measure.stores: build ## reading history from SeaweedFS beside its bare rate, and the time of a restore of 10 GiB; needs WEED
+	$(INTEGRATION) -timeout 60m -v -run '^Test(ReadingHistory|TimeOfARestore)$$' ./stores -bin ../../$(BIN) -weed $(WEED) \
+		-history.mb 2048 -restore.mb 10240 $(BENCH)
 
 measure.restart: build ## a bookie's start after a kill, with 1, 5 and 10 GiB
 	cd integration && $(GO) run ./cmd/restart -bin ../$(BIN) $(BENCH)

@@ -15,11 +15,13 @@ import (
 	"geminga/integration/internal/testkit"
 )
 
-// step is a command of docs/guides/cli.md with what it prints.
+// step is a command of the manual with what it prints.
 type step struct{ section, command, output string }
 
-func manual(t *testing.T) (steps []step) {
-	page := testkit.Must[[]byte](t)(os.ReadFile("../../docs/guides/cli.md"))
+func manual(t *testing.T) []step { return stepsOf(t, "guides/cli.md", 30) }
+
+func stepsOf(t *testing.T, path string, atLeast int) (steps []step) {
+	page := testkit.Must[[]byte](t)(os.ReadFile("../../docs/" + path))
 	for section := range strings.SplitSeq(string(page), "\n## ") {
 		title, _, _ := strings.Cut(section, "\n")
 		for _, block := range regexp.MustCompile("(?s)```console(\n.*?)```").FindAllStringSubmatch(section, -1) {
@@ -29,8 +31,8 @@ func manual(t *testing.T) (steps []step) {
 			}
 		}
 	}
-	if len(steps) < 30 {
-		t.Fatalf("the manual has only %d commands", len(steps))
+	if len(steps) < atLeast {
+		t.Fatalf("%s has only %d commands", path, len(steps))
 	}
 	return steps
 }

@@ -47,7 +47,7 @@ func TestOnAStandalone(t *testing.T) {
 		"tombstones": testPartitionsAndTombstones, "reset": testGroupsAreReset, "members": testGroupsWithMembers,
 		"from an offset": testReadingFromAnOffset, "configs": testConfigs,
 		"policies": testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines,
-		"completion": testCompletion,
+		"completion": testCompletion, "without a store": testWithoutAStore,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -363,6 +363,7 @@ func testEveryPolicy(t *testing.T, b broker) {
 		"subscription-auth-mode": "prefix", "encryption-required": "on", "schema-compatibility": "backward-transitive",
 		"schema-auto-update": "off",
 		"schema-validation":  "on", "replicator-dispatch-rate": "messages=7 bytes=unlimited per=1s",
+		"offload": "size=0 age=never lag=1h store=main",
 	}
 	type row struct{ Name, Text, Level string }
 	b.ok("topics", "create", "public/policies/t")

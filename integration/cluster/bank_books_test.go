@@ -166,16 +166,22 @@ func (b *books) checkLocked(a *auditor, transfers []int) {
 	}
 }
 
+// orderRange has the numbers of the orders that count: from first to before next. Those from stored on may have been lost with
+// their cluster.
+type orderRange struct{ first, stored, next int }
+
 // checkOrders expects each order to be either carried out once, or still waiting.
-func (b *books) checkOrders(sent int, waiting map[string]bool) {
+func (b *books) checkOrders(sent orderRange, waiting map[string]bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	carriedOut := map[string]int{}
 	for number := range b.auditors[0].legs {
 		carriedOut[b.transfers[number].order]++
 	}
-	for i := range sent {
-		if order := fmt.Sprint(i); carriedOut[order] != map[bool]int{false: 1}[waiting[order]] {
+	for i := sent.first; i < sent.next; i++ {
+		order := fmt.Sprint(i)
+		lost := i >= sent.stored && carriedOut[order] == 0
+		if !lost && carriedOut[order] != map[bool]int{false: 1}[waiting[order]] {
 			b.findLocked("order %s was carried out %d times; it is still waiting: %t", order, carriedOut[order], waiting[order])
 		}
 	}

@@ -50,7 +50,7 @@ type bank struct {
 	broker *harness.Proc // for admin calls, while none is down
 	fault  bankFault
 
-	orders   int
+	orders   orderRange // guarded by books.mu
 	tellers  []string
 	restarts map[string]int // by error
 	working  sync.WaitGroup
@@ -177,10 +177,20 @@ func (b *bank) open(ctx context.Context) {
 	for _, topic := range append(b.accounts(), b.name+"-orders") {
 		testkit.MustAdmin(t, b.broker, "PUT", "persistent/public/default/"+topic+"/partitions", "1")
 	}
-	b.restarts = map[string]int{}
-	b.books, b.marker = newBooks(), testkit.Must[*kgo.Client](t)(b.kafkaClient(kgo.UnknownTopicRetries(-1)))
-	t.Cleanup(b.marker.Close)
+	b.books = newBooks()
+	b.connect(ctx)
+	b.startTellers(ctx)
+}
+
+func (b *bank) connect(ctx context.Context) {
+	b.marker = testkit.Must[*kgo.Client](b.t)(b.kafkaClient(kgo.UnknownTopicRetries(-1)))
+	b.t.Cleanup(b.marker.Close)
 	b.startAuditors(ctx, "")
+}
+
+func (b *bank) startTellers(ctx context.Context) {
+	t := b.t
+	b.restarts = map[string]int{}
 	var open context.Context
 	open, b.close = context.WithCancel(ctx)
 	t.Cleanup(func() {
@@ -213,12 +223,14 @@ func (b *bank) open(ctx context.Context) {
 
 // sendOrders keeps ahead of the tellers. Each order is an entry of its own, which is what the Go client acknowledges.
 func (b *bank) sendOrders(ctx, open context.Context) {
-	for ; b.await(open, func() bool { return b.orders < b.ordersTaken+50 }); b.orders++ {
-		err := b.marker.ProduceSync(ctx, &kgo.Record{Topic: b.name + "-orders", Value: fmt.Append(nil, b.orders)}).FirstErr()
+	for b.await(open, func() bool { return b.orders.next < b.ordersTaken+50 }) {
+		number := b.orders.next
+		err := b.marker.ProduceSync(ctx, &kgo.Record{Topic: b.name + "-orders", Value: fmt.Append(nil, number)}).FirstErr()
 		if err != nil {
-			b.t.Errorf("order %d: %v", b.orders, err)
+			b.t.Errorf("order %d: %v", number, err)
 			return
 		}
+		b.locked(func() { b.orders.stored, b.orders.next = number+1, number+1 })
 	}
 }
 
@@ -389,7 +401,7 @@ func (b *bank) settle(ctx context.Context) {
 	b.auditOnce(ctx)
 	b.auditOnce(ctx) // of what the first has brought to light
 
-	const last = "last"
+	last := fmt.Sprint("last after audit ", b.audits)
 	testkit.AllSucceed(b.t, b.marker.ProduceSync(ctx, &kgo.Record{Topic: b.name + "-orders", Value: []byte(last)}).FirstErr())
 	orders, waiting := testkit.Must[pulsar.Consumer](b.t)(b.subscribeToOrders(testkit.NewClient(b.t, b.url))), map[string]bool{}
 	for !waiting[last] {

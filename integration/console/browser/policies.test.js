@@ -31,3 +31,16 @@ for (const [level, path] of Object.entries({ topic: 'topics/persistent/acme/form
     checkFaults();
   });
 }
+
+test('an edit of offloading keeps the store', async () => {
+  await rest('POST', 'admin/v2/namespaces/acme/forms/offloadPolicies', { managedLedgerOffloadBucket: 'archive' });
+  await visit(page, 'topics/persistent/acme/forms/t/policies');
+  await press(page, 'Edit Offloading');
+  await page.getByRole('dialog').getByLabel('Beyond bytes').fill('1024');
+  await submit(page, 'Set for the topic');
+  await page.getByRole('row').filter({ hasText: /By size: after 1.*By age: never.*Store: archivetopic/ }).waitFor();
+  await rest('DELETE', 'admin/v2/namespaces/acme/forms/offloadPolicies');
+  await page.reload();
+  await page.getByRole('row').filter({ hasText: /Store: archivetopic/ }).waitFor();
+  checkFaults();
+});

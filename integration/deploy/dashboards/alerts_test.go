@@ -30,7 +30,17 @@ var (
 
 var payload = bytes.Repeat([]byte("payload "), 32)
 
-// TestAlerts begins and ends with a healthy cluster under load. Between, what each alert is about really happens.
+const slowAlerts = "testdata/slow-alerts.yaml"
+
+func TestSlowAlertsOnMadeUpSeries(t *testing.T) {
+	if !*withPrometheus {
+		t.Skip("needs -prometheus (make alerts)")
+	}
+	run(t, "promtool", "test", "rules", slowAlerts)
+}
+
+// TestAlerts begins and ends with a healthy cluster under load. Between, what each alert is about really happens,
+// except for the slow ones.
 func TestAlerts(t *testing.T) {
 	if !*withPrometheus {
 		t.Skip("needs -prometheus (make alerts)")
@@ -94,7 +104,7 @@ func TestAlerts(t *testing.T) {
 	p.silentExcept("GemingaDiskDamage") // it lasts an hour
 
 	for _, r := range readRules(t) {
-		if !p.fired[r.Alert] {
+		if !p.fired[r.Alert] && !bytes.Contains(read(t, slowAlerts), []byte("- alertname: "+r.Alert+"\n")) {
 			t.Errorf("nothing here makes %s fire", r.Alert)
 		}
 	}

@@ -22,14 +22,39 @@ func needChart(t *testing.T) {
 func TestChartRefusesBadValues(t *testing.T) {
 	needChart(t)
 	for values, reason := range map[string]string{
-		"tls.secretname=x":              "secretname",
-		"bookie.replicas=2":             "below bookie.initialMembers",
-		"bookie.initialMembers=2":       "initialMembers",
-		"fullnameOverride=a.b":          "cannot name pods",
-		"clusterTls.bookieSecretName=x": "needs both",
+		"tls.secretname=x":                       "secretname",
+		"bookie.replicas=2":                      "below bookie.initialMembers",
+		"bookie.initialMembers=2":                "initialMembers",
+		"fullnameOverride=a.b":                   "cannot name pods",
+		"clusterTls.bookieSecretName=x":          "needs both",
+		"backup.intervalSeconds=60":              "needs objectStore.url",
+		"objectStore.url=s3://key:secret@bucket": "url",
 		"tls.secretName=x,broker.settings.tlsRequireTrustedClientCertOnConnect=true": "probes have no client certificate",
 	} {
 		refused(t, reason, helmTemplate("--set", values)...)
+	}
+}
+
+func TestChartNamesAStore(t *testing.T) {
+	needChart(t)
+	const url = "s3://bucket/prefix?region=north&endpoint=http://store:8333"
+	objects := render(t, "--set=objectStore.url="+url, "--set=objectStore.secretName=s3,backup.intervalSeconds=2592000",
+		"--set=backup.retentionHours=0")
+	got := map[string]string{}
+	for _, v := range objects["StatefulSet/geminga-broker"].Spec.Template.Spec.Containers[0].Env {
+		got[v.Name] = v.Value
+		if ref := v.From["secretKeyRef"]; ref != nil {
+			got[v.Name] = ref["key"] + " of " + ref["name"]
+		}
+	}
+	for name, want := range map[string]string{
+		"objectStores": "main=" + url, "backupIntervalSeconds": "2592000", "backupRetentionHours": "0",
+		"s3ManagedLedgerOffloadCredentialId": "accessKeyId of s3", "s3ManagedLedgerOffloadCredentialSecret": "secretAccessKey of s3",
+		"objectStoreCloudRoleEnabled": "",
+	} {
+		if got["GEMINGA_"+name] != want {
+			t.Errorf("%s is %q, want %q", name, got["GEMINGA_"+name], want)
+		}
 	}
 }
 

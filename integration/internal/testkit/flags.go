@@ -23,6 +23,7 @@ var (
 	BalancePhase  = flag.Duration("balance.phase", 0, "how long TestBalance gives the brokers after each change; 0: skip it")
 	BalanceRate   = flag.Float64("balance.rate", 1000, "messages a second over all topics")
 	BankFor       = flag.Duration("bank.for", 0, "how long TestBank goes on with its faults; 0: each kind once")
+	Restores      = flag.Int("restores", 1, "how often TestBankAcrossRestores loses all disks")
 	BookiesSeed   = flag.Uint64("bookies.seed", 0, "seed of TestBookies; 0: another one each time")
 	BookiesKills  = flag.Int("bookies.kills", 2, "how often TestBookies kills one of three bookies, and one of five")
 	BookiesPauses = flag.Int("bookies.pauses",

@@ -1,0 +1,119 @@
+package stores
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"geminga/integration/internal/harness"
+	"geminga/integration/internal/netns"
+	"geminga/integration/internal/testkit"
+	"geminga/pkg/storage/objectstore"
+)
+
+var weed = flag.String("weed", "", "the program of SeaweedFS; empty: the store is a directory")
+
+const keyID, secret = "tester", "a-secret-of-this-test"
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if *weed == "" || netns.Enter() {
+		os.Exit(m.Run())
+	}
+	if err := netns.Rerun(context.Background(), os.Args[1:]); err != nil {
+		fmt.Println(err)
+		os.Exit(1)
+	}
+}
+
+// store is where a test keeps its objects.
+type store struct {
+	address objectstore.Address
+	// The next two are for S3 behind a proxy.
+	delay        atomic.Int64
+	losesAnswers atomic.Bool
+}
+
+func newStore(t *testing.T) *store {
+	if *weed == "" {
+		return &store{address: objectstore.Address{Directory: testkit.WorkDir(t)}}
+	}
+	dir := testkit.WorkDir(t)
+	keys := fmt.Sprintf(`{"identities":[{"name":"tester","credentials":[{"accessKey":%q,"secretKey":%q}],"actions":["Admin"]}]}`, keyID, secret)
+	testkit.AllSucceed(t, os.WriteFile(filepath.Join(dir, "keys.json"), []byte(keys), 0o600))
+	server := &harness.Proc{Name: "weed", Log: filepath.Join(dir, "weed.log"), Args: []string{
+		*weed, "server", "-dir=" + dir, "-ip=127.0.0.1", "-master.telemetry=false", "-volume.port=8081", "-volume.max=64",
+		"-master.volumeSizeLimitMB=1024", "-s3", "-s3.port=8333", "-s3.port.iceberg=0", "-s3.config=" + filepath.Join(dir, "keys.json"),
+	}}
+	testkit.AllSucceed(t, server.Start())
+	t.Cleanup(server.Kill)
+	s := &store{address: objectstore.Address{Bucket: "messages", Prefix: "a/prefix", Endpoint: "http://127.0.0.1:8333"}}
+	for ctx := testkit.Deadline(t, 2*time.Minute); ; testkit.Wait(ctx, 200*time.Millisecond) { // its first write makes the bucket
+		err := s.open(t).Put(ctx, "ready", []byte("ready"))
+		if err == nil {
+			return s
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("%v\n%s", err, server.Tail(20))
+		}
+	}
+}
+
+func (s *store) open(t *testing.T) objectstore.Store {
+	return testkit.Must[objectstore.Store](t)(objectstore.Open(s.address, objectstore.Credentials{KeyID: keyID, Secret: secret}))
+}
+
+// addProxy puts a server before S3 that can delay the first byte of each answer, and lose one answer of five.
+func (s *store) addProxy(t *testing.T) {
+	if s.address.Endpoint == "" {
+		return
+	}
+	proxy := httputil.NewSingleHostReverseProxy(testkit.Must[*url.URL](t)(url.Parse(s.address.Endpoint)))
+	proxy.Transport, proxy.BufferPool = &http.Transport{MaxIdleConnsPerHost: 64}, &buffers{}
+	proxy.ModifyResponse = func(r *http.Response) error {
+		if s.losesAnswers.Load() && rand.N(5) == 0 {
+			_ = r.Body.Close()
+			panic(http.ErrAbortHandler)
+		}
+		time.Sleep(time.Duration(s.delay.Load()))
+		return nil
+	}
+	server := httptest.NewServer(proxy)
+	t.Cleanup(server.Close)
+	s.address.Endpoint = server.URL
+}
+
+type buffers struct{ pool sync.Pool }
+
+func (b *buffers) Get() []byte {
+	if buffer, ok := b.pool.Get().(*[]byte); ok {
+		return *buffer
+	}
+	return make([]byte, 256<<10)
+}
+
+func (b *buffers) Put(buffer []byte) { b.pool.Put(&buffer) }
+
+// settings make a broker offload each ledger of so many entries at once.
+func (s *store) settings(entriesPerLedger int) []string {
+	address := s.address.String()
+	if s.address.Endpoint != "" {
+		address += "?endpoint=" + s.address.Endpoint
+	}
+	return []string{
+		"objectStores=vault=" + address, "s3ManagedLedgerOffloadCredentialId=" + keyID, "s3ManagedLedgerOffloadCredentialSecret=" + secret,
+		"managedLedgerOffloadAutoTriggerSizeThresholdBytes=0", "managedLedgerOffloadDeletionLagMs=0", "retentionCheckIntervalInSeconds=1",
+		fmt.Sprint("managedLedgerMaxEntriesPerLedger=", entriesPerLedger), "managedLedgerMinLedgerRolloverTimeMinutes=0",
+	}
+}
