@@ -42,6 +42,21 @@ transactions:
 webSocket:
   enabled: false
 
+# An object store for backups and tiered storage. The brokers know it by the name main.
+objectStore:
+  # As s3://bucket/prefix?region=NAME, with &endpoint=https://host:port for another server than Amazon's. Empty: none.
+  url: ""
+  # A Secret with accessKeyId and secretAccessKey.
+  secretName: ""
+  # Without a Secret, take the role of the pod or its node. broker.podSpec.serviceAccountName chooses the pod's.
+  cloudRole: false
+
+backup:
+  # Between two backups; 0: only by `geminga backup`.
+  intervalSeconds: 0
+  # Backups are deleted at this age, except for the newest; 0: never.
+  retentionHours: 168
+
 service:
   type: ClusterIP
   annotations: {}

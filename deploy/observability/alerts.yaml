@@ -105,3 +105,27 @@ groups:
         annotations:
           summary: "The broker at {{ $labels.instance }} keeps pausing producers for {{ $labels.reason }}"
           description: Raise that limit. With publishBuffer, look at the sync latency of the bookies first.
+
+      - alert: GemingaObjectStoreFailing
+        expr: sum without (operation) (increase(geminga_store_failures_total[10m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The object store {{ $labels.store }} keeps failing for the broker at {{ $labels.instance }}"
+          description: Offloading, backups and readers of old messages wait for it. The broker's log has its answers.
+
+      - alert: GemingaOffloadFailing
+        expr: increase(geminga_offload_failures_total[30m]) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The broker at {{ $labels.instance }} cannot offload some ledgers"
+          description: They stay on the bookies, whose disks fill. offloadError in a topic's stats says why.
+
+      - alert: GemingaBackupTooOld
+        expr: min(geminga_backup_age_seconds) by (job) > 2 * max(geminga_backup_interval_seconds > 0) by (job) + 600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The newest backup is {{ $value | humanizeDuration }} old"
+          description: The overview of the console says why the last attempt has failed. geminga backup tries again.

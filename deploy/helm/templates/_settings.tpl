@@ -59,6 +59,26 @@ transactionCoordinatorEnabled: true
 {{- if (.Values.webSocket).enabled }}
 webSocketServiceEnabled: true
 {{- end }}
+{{- with (.Values.objectStore).url }}
+objectStores: {{ printf "main=%s" . | replace "$" "$$" | quote }}
+{{- end }}
+{{- with (.Values.objectStore).secretName }}
+s3ManagedLedgerOffloadCredentialId: {secretKeyRef: {name: {{ quote . }}, key: accessKeyId}}
+s3ManagedLedgerOffloadCredentialSecret: {secretKeyRef: {name: {{ quote . }}, key: secretAccessKey}}
+{{- end }}
+{{- if (.Values.objectStore).cloudRole }}
+objectStoreCloudRoleEnabled: true
+{{- end }}
+{{- $hasStore := or (.Values.objectStore).url .Values.broker.settings.objectStores .Values.broker.settings.managedLedgerOffloadDriver }}
+{{- if $hasStore }}
+{{- range $value, $setting := dict "intervalSeconds" "backupIntervalSeconds" "retentionHours" "backupRetentionHours" }}
+{{- if hasKey ($.Values.backup | default dict) $value }}
+{{ $setting }}: {{ get $.Values.backup $value | int64 | quote }}
+{{- end }}
+{{- end }}
+{{- else if (.Values.backup).intervalSeconds }}
+{{- fail "backup.intervalSeconds needs objectStore.url" }}
+{{- end }}
 {{- if .Values.tokens.secretName }}
 authenticationEnabled: true
 authenticationProviders: AuthenticationProviderToken
