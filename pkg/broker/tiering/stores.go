@@ -182,6 +182,6 @@ func (s *Stores) Warnings() (all []string) {
 // NoteFailure counts a fault of a store that no request has reported, such as wrong bytes.
 func (s *Stores) NoteFailure(name string, err error) {
 	if w := s.find(name); w != nil {
-		w.count(checking, err)
+		_ = w.count(checking, err)
 	}
 }

@@ -159,8 +159,8 @@ func (s *Session) hintOfCode(err error, code Code) string {
 		return ""
 	case code == Denied && !s.target.Credentials.IsSet() && s.target.CertFile == "":
 		return "No credentials were sent. Give --token-file, or store them with geminga contexts add."
-	case code == Denied && strings.Contains(err.Error(), "superuser"):
-		return "geminga contexts check shows your role. Superusers are those in the brokers' setting superUserRoles."
+	case code == Denied && strings.Contains(err.Error(), "superUserRoles"):
+		return "geminga contexts check shows your role. Only the brokers' operator can add it to superUserRoles."
 	case code == Denied:
 		return "geminga contexts check shows your role. An admin of the tenant can give it more with geminga permissions grant."
 	case code == Unreachable && errors.Is(err, context.DeadlineExceeded):

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/objectstore"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storetest"
 )
 
@@ -169,7 +169,7 @@ func TestAReaderDoesNotWaitForEachRequest(t *testing.T) {
 	entries := payloads(repeat(256<<10, 4*megabytes)...)
 	for _, ledgers := range []int{1, 64} {
 		t.Run(fmt.Sprint(ledgers, " ledgers"), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				store, each := &storetest.Store{}, len(entries)/ledgers
 				var all []ledgerlist.Ledger
 				for i := range ledgers {

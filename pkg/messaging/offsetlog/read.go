@@ -106,6 +106,11 @@ func (r *request) find(p Position, then func(i int64)) {
 		then(r.first)
 		return
 	}
+	r.search(p, then)
+}
+
+// search is find without a hint.
+func (r *request) search(p Position, then func(i int64)) {
 	// Each entry has an offset at least, so a reader near the end finds its place among the newest entries, which are cached.
 	end, _ := r.view.Find(following(r.tail.Last))
 	low, precedes := end-(r.tail.End-p.Offset), func(info kafkabatch.Info) bool { return info.Next <= p.Offset }
