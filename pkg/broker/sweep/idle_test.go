@@ -3,6 +3,7 @@ package sweep_test
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"geminga/pkg/broker/serving"
@@ -108,6 +109,7 @@ func TestVisitsComeInGroups(t *testing.T) {
 		for _, want := range []int64{64, 70} {
 			for before := g.Broker.Sweeper.Visits.Load(); g.Broker.Sweeper.Visits.Load() == before; {
 				wait(g, time.Second)
+				synctest.Wait()
 			}
 			if got := g.Broker.Sweeper.Visits.Load(); got != want {
 				t.Fatalf("%d visits, want %d", got, want)
