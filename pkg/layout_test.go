@@ -37,7 +37,7 @@ var layout = map[string]rules{
 		"archive cursor groupoffsets jobs ledger ledgerlist manifest metadata metastore naming schema statelog topic txnstate", false, true,
 	},
 	"broker/backup/gate":     {"ledger metadata sharedlog versionedkey", false, true},
-	"broker/backup/manifest": {"archive ledger ledgerlist objectstore", false, false},
+	"broker/backup/manifest": {"archive ledger ledgerlist objectstore recordcodec", false, false},
 	"broker/backup/restore":  {"catalog cursor cut ledgerlist manifest metadata naming schema topic txnstate", false, false},
 	"broker/tiering": {
 		"archive jobs ledger ledgerlist metadata metastore objectstore offload policy sharedlog", false, true,
@@ -144,7 +144,7 @@ var layout = map[string]rules{
 		"entrycache executor invariant ledger ledgerlist logerror metadata naming sharedlog versionedkey", false, false,
 	},
 	"messaging/managedledger/entrycache":   {"executor ledger logerror", false, true},
-	"messaging/managedledger/ledgerlist":   {"ledger logerror metadata", false, false},
+	"messaging/managedledger/ledgerlist":   {"ledger logerror metadata recordcodec", false, false},
 	"messaging/managedledger/logerror":     {"ledger", false, false},
 	"messaging/managedledger/sharedlog":    {"entrycache executor ledger ledgerlist logerror series tracing", false, true},
 	"messaging/managedledger/versionedkey": {"executor ledger logerror metadata", false, false},

@@ -7,6 +7,7 @@ import (
 
 	"geminga/pkg/messaging/archive"
 	"geminga/pkg/storage/objectstore"
+	"geminga/pkg/sys/recordcodec"
 )
 
 const holdsPrefix = "holds/"
@@ -49,7 +50,7 @@ func WriteHolds(ctx context.Context, store objectstore.Store, holder string, ser
 	}
 	for source, held := range bySource {
 		key := holdsPrefix + source + "/" + holder + "/" + rand.Text()
-		data, err := encode(held)
+		data, err := recordcodec.CompressJSON(held)
 		if err == nil {
 			err = archive.PutVerified(ctx, store, key, data)
 		}

@@ -1,15 +1,12 @@
 package manifest
 
 import (
-	"bytes"
-	"compress/gzip"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"maps"
 	"slices"
@@ -20,6 +17,7 @@ import (
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/objectstore"
+	"geminga/pkg/sys/recordcodec"
 )
 
 // Version is that of the format. A build refuses a backup with a higher one.
@@ -98,22 +96,8 @@ func (m *Manifest) Ledgers() (all []ledgerlist.Ledger) {
 	return all
 }
 
-func encode(value any) ([]byte, error) {
-	var b bytes.Buffer
-	w := gzip.NewWriter(&b)
-	err := errors.Join(json.NewEncoder(w).Encode(value), w.Close())
-	return b.Bytes(), err
-}
-
 func decode(key string, data []byte, value any) error {
-	r, err := gzip.NewReader(bytes.NewReader(data))
-	if err == nil {
-		data, err = io.ReadAll(r) // to its end, where the checksum is
-	}
-	if err == nil {
-		err = json.Unmarshal(data, value)
-	}
-	if err != nil {
+	if err := recordcodec.DecompressJSON(data, value); err != nil {
 		return fmt.Errorf("%w: %s: %w", archive.ErrDamaged, key, err)
 	}
 	return nil
@@ -123,7 +107,7 @@ func digest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) 
 
 // Write stores the manifest of a backup, and notes its checksum in the summary. Publish must follow.
 func Write(ctx context.Context, store objectstore.Store, s *Summary, m *Manifest) error {
-	data, err := encode(m)
+	data, err := recordcodec.CompressJSON(m)
 	if err != nil {
 		return err
 	}
@@ -171,7 +155,7 @@ func WriteUnfinished(ctx context.Context, store objectstore.Store, cluster strin
 	if len(ledgers) == 0 {
 		return store.Delete(ctx, unfinishedKey(cluster))
 	}
-	data, err := encode(ledgers)
+	data, err := recordcodec.CompressJSON(ledgers)
 	if err != nil {
 		return err
 	}

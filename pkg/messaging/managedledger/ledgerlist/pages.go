@@ -1,18 +1,15 @@
 package ledgerlist
 
 import (
-	"bytes"
-	"compress/gzip"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
 	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/sys/recordcodec"
 )
 
 // A list of FormatStores keeps its older ledgers in pages, so that it can grow for ever while its own value stays small. A page
@@ -63,7 +60,7 @@ func (i *Info) Store(topicKey string, before *Info) (value []byte, pages []metad
 		if was, stored := slices.BinarySearch(before.Pages, last); stored && slices.Equal(before.page(was), i.page(n)) {
 			continue
 		}
-		page, err := encodePage(i.page(n))
+		page, err := recordcodec.CompressJSON(i.page(n))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -75,25 +72,6 @@ func (i *Info) Store(topicKey string, before *Info) (value []byte, pages []metad
 	return value, pages, err
 }
 
-func encodePage(ledgers []Ledger) ([]byte, error) {
-	var b bytes.Buffer
-	w := gzip.NewWriter(&b)
-	err := errors.Join(json.NewEncoder(w).Encode(ledgers), w.Close())
-	return b.Bytes(), err
-}
-
-func decodePage(value []byte) (ledgers []Ledger, _ error) {
-	r, err := gzip.NewReader(bytes.NewReader(value))
-	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(r)
-	if err != nil {
-		return nil, err
-	}
-	return ledgers, json.Unmarshal(text, &ledgers)
-}
-
 // AddPages completes a list that Decode has returned. valueOf returns the value of a key, or nil.
 func (i *Info) AddPages(topicKey string, valueOf func(key string) []byte) error {
 	var older []Ledger
@@ -103,8 +81,8 @@ func (i *Info) AddPages(topicKey string, valueOf func(key string) []byte) error 
 		if value == nil {
 			return fmt.Errorf("%w: %s", ErrMissingPage, key)
 		}
-		ledgers, err := decodePage(value)
-		if err != nil {
+		var ledgers []Ledger
+		if err := recordcodec.DecompressJSON(value, &ledgers); err != nil {
 			return fmt.Errorf("%w: %s: %w", logerror.ErrCorrupt, key, err)
 		}
 		older = append(older, ledgers...)
