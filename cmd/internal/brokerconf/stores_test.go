@@ -33,6 +33,7 @@ func TestStoreSettingsArrive(t *testing.T) {
 		s3ManagedLedgerOffloadRegion=north
 		objectStores= near = file:///mnt/objects/ , far=s3://new/a/b/?endpoint=127.0.0.1:2&region=south&profile=p,
 		objectStoreCacheSizeMB=32
+		managedLedgerOffloadMaxThreads=5
 		managedLedgerOffloadThresholdInSeconds=60
 		managedLedgerOffloadDeletionLagMs=-5
 		backupStore=far
@@ -44,6 +45,9 @@ func TestStoreSettingsArrive(t *testing.T) {
 	o := c.BrokerOptions()
 	if err := c.AddStores(&o); err != nil {
 		t.Fatal(err)
+	}
+	if o.Tiering.Uploads != 5 {
+		t.Errorf("%d uploads at a time", o.Tiering.Uploads)
 	}
 	want := []tiering.Store{
 		{Name: "default", Address: objectstore.Address{Bucket: "old", Endpoint: "http://127.0.0.1:1", Region: "north"}},
