@@ -56,6 +56,7 @@ var layout = map[string]rules{
 	"broker/membership":   {"bookieclient cluster clusteruuid lifetime metadata ownership", true, true},
 	"broker/metastore":    {"jobs lifecycle metadata schema versionedkey", false, false},
 	"broker/ownership":    {"catalog jobs ledger lifecycle metadata metastore naming series", true, true},
+	"broker/roster":       {"lifetime metadata metastore ownership", false, true},
 	"broker/replicator": {
 		"adminclient auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming protocol " +
 			"pulsarpb refusal replication schema series serving subscription topic topicstats", true, true,
@@ -76,10 +77,11 @@ var layout = map[string]rules{
 
 	"broker/peerclients": {"metadata metastore", true, true},
 
-	"cli":          {"backups configs groups manage messages migrate monitor policies regions session", false, false},
+	"cli":          {"backups configs doctor groups manage messages migrate monitor policies regions session", false, false},
 	"cli/backups":  {"adminclient session terminal units", false, true},
 	"cli/brokers":  {"adminclient client contexts naming session", false, false},
 	"cli/configs":  {"adminclient naming session", false, false},
+	"cli/doctor":   {"adminclient jobs monitor selfreport session terminal units", false, false},
 	"cli/groups":   {"adminclient session terminal units", false, false},
 	"cli/contexts": {"certs textfile", false, false},
 	"cli/manage":   {"adminclient configs contexts naming session terminal textfile units", true, false},
@@ -93,9 +95,9 @@ var layout = map[string]rules{
 	"cli/units":    {"", false, false},
 
 	"frontend/admin": {
-		"auth authz backup balancer broker browse catalog entryformat health inventory jobs kafkaadmin kafkagroups ledger " +
+		"auth authz backup balancer broker browse catalog checkup entryformat health inventory jobs kafkaadmin kafkagroups ledger " +
 			"lifecycle managedledger manifest naming offload origin overview ownership policy refusal replication replicator " +
-			"restore schema serving stats subscription textfile tiering topic topicstats transactions txn txnstate", true, false,
+			"restore roster schema selfreport serving stats subscription textfile tiering topic topicstats transactions txn txnstate", true, false,
 	},
 	"broker/transactions": {
 		"auth authz catalog jobs lifecycle metadata naming ownership recordcodec series sharedlog statelog txn txnstate " +
@@ -109,8 +111,9 @@ var layout = map[string]rules{
 	"frontend/admin/inventory": {
 		"authz catalog jobs kafkareaders naming ownership schema serving stats topic topicstats", true, true,
 	},
+	"frontend/admin/checkup":     {"bookieclient catalog inventory naming ownership policy selfreport", true, false},
 	"frontend/admin/kafkagroups": {"auth authz catalog inventory jobs kafkaadmin naming serving", false, false},
-	"frontend/admin/overview":    {"authz bookieclient health inventory ownership stats", true, true},
+	"frontend/admin/overview":    {"authz bookieclient health inventory ownership roster stats", true, true},
 	"frontend/console":           {"health", false, false},
 	"frontend/kafka": {
 		"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin kafkabatch kafkareaders ledger " +
@@ -183,7 +186,7 @@ var layout = map[string]rules{
 	"observe/telemetry": {"series textfile tracing", true, true},
 	"observe/tracing":   {"ledger", false, false},
 
-	"remote/adminclient":  {"naming", false, false},
+	"remote/adminclient":  {"naming selfreport", false, false},
 	"remote/client":       {"entryformat murmur3 naming protocol protoscan pulsarpb", true, true},
 	"remote/entrycopy":    {"entryformat kafkabatch protoscan", false, false},
 	"remote/migration":    {"adminclient client entrycopy entryformat naming pulsarpb verification", true, true},
@@ -191,13 +194,13 @@ var layout = map[string]rules{
 
 	"security/auth":   {"textfile", true, true},
 	"security/authz":  {"auth naming policy", false, false},
-	"security/certs":  {"textfile", true, false},
+	"security/certs":  {"selfreport textfile", true, false},
 	"security/mtls":   {"certs lifetime rawconn", true, true},
 	"security/origin": {"", false, false},
 
 	"storage/bookie": {
 		"bookiepb bookierpc clusteruuid datadir fault journal ledger lifetime metadata metagroup meters mtls offline peers placement " +
-			"raftnode reclaim replica settings vfs", true, true,
+			"raftnode reclaim replica selfreport settings vfs", true, true,
 	},
 	"storage/bookie/datadir":    {"bookiepb clusteruuid fault journal ledger settings vfs", false, true},
 	"storage/bookie/fault":      {"bookiepb bookierpc journal ledger vfs", false, true},
@@ -223,7 +226,7 @@ var layout = map[string]rules{
 			"reclaim runindex settings sharedbuf tracing vfs", true, true,
 	},
 	"storage/bookie/runindex": {"fault journal ledger vfs", false, false},
-	"storage/bookie/settings": {"bookiepb tracing vfs", false, false},
+	"storage/bookie/settings": {"bookiepb selfreport tracing vfs", false, false},
 	"storage/bookieclient":    {"bookiepb bookierpc clusteruuid ledger lifetime metadata rawconn series tracing", true, true},
 	"storage/bookierpc":       {"bookiepb ledger metadata", true, false},
 	"storage/journal":         {"series sharedbuf vfs", true, true},
@@ -244,6 +247,7 @@ var layout = map[string]rules{
 	"sys/loglimit":    {"", false, true},
 	"sys/murmur3":     {"", false, false},
 	"sys/protoscan":   {"", false, false},
+	"sys/selfreport":  {"", false, false},
 	"sys/sharedbuf":   {"invariant", false, true},
 	"sys/rawconn":     {"", false, true},
 	"sys/textfile":    {"", false, false},

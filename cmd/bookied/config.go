@@ -41,6 +41,9 @@ type config struct {
 	refused                time.Duration
 	shutdown               time.Duration
 	log                    daemon.LogOptions
+
+	values  map[string]string // of all settings, with secrets masked
+	unknown int               // names that are no settings
 }
 
 // bookkeeperSettings lists the settings of bookkeeper.conf.
@@ -117,6 +120,7 @@ func parseConfig(name string, args []string) (c *config, set *settings.Set, data
 	if err == nil {
 		err = c.check()
 	}
+	c.values, c.unknown = set.Values(), len(report.Unknown)
 	return c, set, data, report, err
 }
 

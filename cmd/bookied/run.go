@@ -73,6 +73,7 @@ func runCommand(ctx context.Context, args []string) error {
 func (s *server) open(ctx context.Context, data string) (err error) {
 	options := s.conf.bookieOptions(data)
 	options.Logger, options.MeterProvider, options.Tracer = s.log, s.tele.MeterProvider(), s.tele.Tracer()
+	options.Report = s.report
 	s.bookie, err = s.openBookie(ctx, options)
 	if err != nil {
 		return err

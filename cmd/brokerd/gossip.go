@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/membership"
+	"geminga/pkg/broker/roster"
 	"geminga/pkg/sys/cluster"
 )
 
@@ -26,10 +27,21 @@ func (s *server) join(ctx context.Context, bookies []string) {
 			}
 			return
 		}
+		s.background.Go(func() { s.roster.Run(ctx) })
 		s.background.Go(func() { s.followBookies(ctx) })
 		s.background.Go(func() { s.members.WatchCutOff(ctx, s.client, s.broker.Ingress.SetCutOff, s.log) })
 	}
 	s.logWhenReady(ctx, bookies)
+}
+
+func (s *server) openRoster() (err error) {
+	if !s.standalone() {
+		s.roster, err = roster.New(roster.Env{
+			Metadata: s.broker.Metadata, Live: s.broker.Owners.Live, Settled: s.members.Settled,
+			Logger: s.log, MeterProvider: s.tele.MeterProvider(),
+		})
+	}
+	return err
 }
 
 // followBookies passes the bookies' addresses from gossip to the client: they may all have restarted with new ones.

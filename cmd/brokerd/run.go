@@ -17,7 +17,9 @@ import (
 	"geminga/cmd/internal/version"
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/membership"
+	"geminga/pkg/broker/roster"
 	"geminga/pkg/frontend/admin"
+	"geminga/pkg/frontend/admin/checkup"
 	"geminga/pkg/frontend/kafka"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/observe/health"
@@ -42,6 +44,9 @@ type server struct {
 	uuid    clusteruuid.Pin    // of the bookies' cluster
 	kafka   *kafka.Frontend    // nil: no listener
 	members membership.Members // gossip; unused in standalone
+	roster  *roster.Roster     // nil in a standalone
+
+	unknownSettings int
 
 	pulsar   *pulsar.Frontend
 	gateways gateways
@@ -60,6 +65,7 @@ type server struct {
 	stopBackground context.CancelFunc // ends join and what it has started
 	background     sync.WaitGroup
 	failed         chan error // why the daemon cannot go on
+	signalled      bool       // it was told to stop
 }
 
 // runCommand serves until a signal comes.
@@ -101,7 +107,7 @@ func newServer(conf *brokerconf.Config, report settings.Report) (*server, error)
 		return nil, err
 	}
 	report.Log(tele.Logger(), "brokerd")
-	return &server{conf: conf, log: tele.Logger(), tele: tele, failed: make(chan error)}, nil
+	return &server{conf: conf, log: tele.Logger(), tele: tele, failed: make(chan error), unknownSettings: len(report.Unknown)}, nil
 }
 
 // openBroker opens what every broker has: the client of the bookies, the server, the HTTP port, and in the background, in
@@ -157,7 +163,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 		return err
 	}
 	s.tele.SetSource(s.broker.Stats.Metrics)
-	if err := s.openGateways(); err != nil {
+	if err := errors.Join(s.openRoster(), s.openGateways()); err != nil {
 		return err
 	}
 	if err := s.openWebPorts(); err != nil {
@@ -199,6 +205,8 @@ func (s *server) adminOptions() admin.Options {
 		Broker:  services,
 		Origins: s.origins,
 		Storage: s.storage,
+		Roster:  s.roster,
+		Daemon:  checkup.Daemon{Report: s.report, Bookies: s.client},
 		Client:  s.peers,
 		PeerTLS: s.conf.CallsByTLS(),
 
@@ -225,6 +233,7 @@ func (s *server) wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		s.log.Info("signal received, shutting down")
+		s.signalled = true
 		return nil
 	case err := <-s.failed:
 		return err
@@ -242,12 +251,16 @@ func (s *server) close() error {
 		s.stopBackground()
 		s.background.Wait()
 	}
+	if s.signalled && s.roster != nil {
+		s.background.Go(func() { s.roster.Leave(ctx) })
+	}
 	var errs []error
 	s.gateways.closeSockets(ctx)
 	if s.broker != nil {
 		errs = append(errs, s.broker.Close(ctx))
 	}
 	s.gateways.closeClient()
+	s.background.Wait()
 	if c := s.members.Gossip(); c != nil {
 		errs = append(errs, c.Close())
 	}

@@ -18,6 +18,14 @@ groups:
           summary: "The cluster has lost {{ $value }} {{ $labels.role }}(s)"
           description: Start it again. One that was removed on purpose is forgotten after an hour.
 
+      - alert: GemingaBrokerMissing
+        expr: max by (member) (geminga_cluster_brokers{state="missing"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The broker {{ $labels.member }} is missing"
+          description: It has died or is cut off. Start it again, or run geminga cluster forget if it is gone for good.
+
       - alert: GemingaReplicaSilent
         expr: geminga_bookie_silent_followers > 0
         for: 2m
@@ -129,3 +137,19 @@ groups:
         annotations:
           summary: "The newest backup is {{ $value | humanizeDuration }} old"
           description: The overview of the console says why the last attempt has failed. geminga backup tries again.
+
+      - alert: GemingaCertificateExpiring
+        expr: geminga_tls_expiry_seconds{kind="certificate"} - time() < 14 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.use }} certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left"
+          description: Put a new one in its place. The daemon reads it without a restart.
+
+      - alert: GemingaCertificateUnusable
+        expr: geminga_tls_reload_failing > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its {{ $labels.use }} {{ $labels.kind }} file"
+          description: It goes on with the previous content, but its next start will fail. Its log says what is wrong.

@@ -88,6 +88,7 @@ func TestCluster(t *testing.T) {
 	if *testkit.Full {
 		t.Log(runScript(t, "policies.test.js", other, facts{}))
 		owner.Kill()
+		t.Log(runScript(t, "missing.test.js", other, facts{}))
 		s.cluster.Bookies[0].Kill()
 		t.Log(runScript(t, "outage.test.js", other, facts{}))
 		for _, p := range []*harness.Proc{s.cluster.Bookies[0], owner} { // else the clients take a minute to close

@@ -8,6 +8,7 @@
 //	catalog     tenants, namespaces, partitions, policies, permissions, schemas
 //	ownership   who owns a bundle; lookups; addresses
 //	membership  which other brokers live, by gossip and by their ports
+//	roster      which brokers have left in order, and which are missing
 //	groupoffsets  brings the offsets of Kafka's groups from their coordinators to the topics' owners
 //	tiering     the object stores, and uploads to them
 //	serving     open topics; admits producers and consumers; applies policies

@@ -7,6 +7,7 @@
 //	groups      groups: Kafka's consumer groups
 //	configs     configs: Kafka's configs of a topic
 //	monitor     cluster status, top
+//	doctor      doctor: the checklist for production, and bundles for bug reports
 //	regions     clusters, replication
 //	migrate     migrate: the move from a running Pulsar
 //	brokers     the way to a cluster by the binary protocol

@@ -8,6 +8,7 @@ import (
 
 	"geminga/pkg/cli/backups"
 	"geminga/pkg/cli/configs"
+	"geminga/pkg/cli/doctor"
 	"geminga/pkg/cli/groups"
 	"geminga/pkg/cli/manage"
 	"geminga/pkg/cli/messages"
@@ -55,7 +56,7 @@ func newRoot(s *session.Session) *cobra.Command {
 			policies.Command(s), configs.Command(s), manage.Namespaces(s), manage.Tenants(s), manage.Permissions(s)}},
 		{"Clusters:",
 			[]*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), regions.Clusters(s), regions.Replication(s),
-				backups.Backup(s), backups.Restore(s), migrate.Command(s), manage.Contexts(s)}},
+				backups.Backup(s), backups.Restore(s), migrate.Command(s), manage.Contexts(s), doctor.Command(s)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 		for _, cmd := range group.commands {

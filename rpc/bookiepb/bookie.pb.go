@@ -3250,6 +3250,94 @@ func (x *SnapshotResult) GetSuccess() bool {
 	return false
 }
 
+type ReportRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Details       bool                   `protobuf:"varint,1,opt,name=details,proto3" json:"details,omitempty"` // also metrics and stacks
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportRequest) Reset() {
+	*x = ReportRequest{}
+	mi := &file_bookie_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportRequest) ProtoMessage() {}
+
+func (x *ReportRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_bookie_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
+func (*ReportRequest) Descriptor() ([]byte, []int) {
+	return file_bookie_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *ReportRequest) GetDetails() bool {
+	if x != nil {
+		return x.Details
+	}
+	return false
+}
+
+type ReportResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Json          []byte                 `protobuf:"bytes,1,opt,name=json,proto3" json:"json,omitempty"` // a selfreport.Daemon
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportResponse) Reset() {
+	*x = ReportResponse{}
+	mi := &file_bookie_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportResponse) ProtoMessage() {}
+
+func (x *ReportResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_bookie_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
+func (*ReportResponse) Descriptor() ([]byte, []int) {
+	return file_bookie_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *ReportResponse) GetJson() []byte {
+	if x != nil {
+		return x.Json
+	}
+	return nil
+}
+
 var File_bookie_proto protoreflect.FileDescriptor
 
 const file_bookie_proto_rawDesc = "" +
@@ -3497,7 +3585,11 @@ const file_bookie_proto_rawDesc = "" +
 	"\x0eSnapshotResult\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1d.geminga.bookie.v1.RaftHeaderR\x06header\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
-	"\asuccess\x18\x03 \x01(\bR\asuccess*\xf8\x01\n" +
+	"\asuccess\x18\x03 \x01(\bR\asuccess\")\n" +
+	"\rReportRequest\x12\x18\n" +
+	"\adetails\x18\x01 \x01(\bR\adetails\"$\n" +
+	"\x0eReportResponse\x12\x12\n" +
+	"\x04json\x18\x01 \x01(\fR\x04json*\xf8\x01\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\v\n" +
 	"\aUNKNOWN\x10\x01\x12\x0e\n" +
@@ -3539,7 +3631,9 @@ const file_bookie_proto_rawDesc = "" +
 	"\x0fInstallSnapshot\x12 .geminga.bookie.v1.SnapshotChunk\x1a\x1f.geminga.bookie.v1.RaftResponse(\x01\x12L\n" +
 	"\x05Fetch\x12\x1f.geminga.bookie.v1.FetchRequest\x1a .geminga.bookie.v1.FetchResponse0\x01\x12R\n" +
 	"\bSnapshot\x12\".geminga.bookie.v1.SnapshotRequest\x1a .geminga.bookie.v1.SnapshotChunk0\x01\x12R\n" +
-	"\aCompare\x12!.geminga.bookie.v1.CompareRequest\x1a\".geminga.bookie.v1.CompareResponse0\x01B\x16Z\x14geminga/rpc/bookiepbb\x06proto3"
+	"\aCompare\x12!.geminga.bookie.v1.CompareRequest\x1a\".geminga.bookie.v1.CompareResponse0\x012W\n" +
+	"\x06Daemon\x12M\n" +
+	"\x06Report\x12 .geminga.bookie.v1.ReportRequest\x1a!.geminga.bookie.v1.ReportResponseB\x16Z\x14geminga/rpc/bookiepbb\x06proto3"
 
 var (
 	file_bookie_proto_rawDescOnce sync.Once
@@ -3554,7 +3648,7 @@ func file_bookie_proto_rawDescGZIP() []byte {
 }
 
 var file_bookie_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_bookie_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_bookie_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_bookie_proto_goTypes = []any{
 	(Code)(0),                   // 0: geminga.bookie.v1.Code
 	(*Result)(nil),              // 1: geminga.bookie.v1.Result
@@ -3602,6 +3696,8 @@ var file_bookie_proto_goTypes = []any{
 	(*SnapshotChunk)(nil),       // 43: geminga.bookie.v1.SnapshotChunk
 	(*InstallSnapshotHead)(nil), // 44: geminga.bookie.v1.InstallSnapshotHead
 	(*SnapshotResult)(nil),      // 45: geminga.bookie.v1.SnapshotResult
+	(*ReportRequest)(nil),       // 46: geminga.bookie.v1.ReportRequest
+	(*ReportResponse)(nil),      // 47: geminga.bookie.v1.ReportResponse
 }
 var file_bookie_proto_depIdxs = []int32{
 	0,  // 0: geminga.bookie.v1.Result.code:type_name -> geminga.bookie.v1.Code
@@ -3657,21 +3753,23 @@ var file_bookie_proto_depIdxs = []int32{
 	28, // 50: geminga.bookie.v1.Raft.Fetch:input_type -> geminga.bookie.v1.FetchRequest
 	27, // 51: geminga.bookie.v1.Raft.Snapshot:input_type -> geminga.bookie.v1.SnapshotRequest
 	25, // 52: geminga.bookie.v1.Raft.Compare:input_type -> geminga.bookie.v1.CompareRequest
-	3,  // 53: geminga.bookie.v1.Bookie.Append:output_type -> geminga.bookie.v1.AppendResponse
-	5,  // 54: geminga.bookie.v1.Bookie.Execute:output_type -> geminga.bookie.v1.ExecuteResponse
-	7,  // 55: geminga.bookie.v1.Bookie.Read:output_type -> geminga.bookie.v1.ReadResponse
-	9,  // 56: geminga.bookie.v1.Bookie.ReadShort:output_type -> geminga.bookie.v1.ReadShortResponse
-	12, // 57: geminga.bookie.v1.Bookie.Status:output_type -> geminga.bookie.v1.StatusResponse
-	17, // 58: geminga.bookie.v1.Metadata.Get:output_type -> geminga.bookie.v1.GetResponse
-	19, // 59: geminga.bookie.v1.Metadata.List:output_type -> geminga.bookie.v1.ListResponse
-	21, // 60: geminga.bookie.v1.Metadata.Commit:output_type -> geminga.bookie.v1.CommitResponse
-	23, // 61: geminga.bookie.v1.Metadata.Watch:output_type -> geminga.bookie.v1.WatchResponse
-	33, // 62: geminga.bookie.v1.Raft.InstallSnapshot:output_type -> geminga.bookie.v1.RaftResponse
-	30, // 63: geminga.bookie.v1.Raft.Fetch:output_type -> geminga.bookie.v1.FetchResponse
-	43, // 64: geminga.bookie.v1.Raft.Snapshot:output_type -> geminga.bookie.v1.SnapshotChunk
-	26, // 65: geminga.bookie.v1.Raft.Compare:output_type -> geminga.bookie.v1.CompareResponse
-	53, // [53:66] is the sub-list for method output_type
-	40, // [40:53] is the sub-list for method input_type
+	46, // 53: geminga.bookie.v1.Daemon.Report:input_type -> geminga.bookie.v1.ReportRequest
+	3,  // 54: geminga.bookie.v1.Bookie.Append:output_type -> geminga.bookie.v1.AppendResponse
+	5,  // 55: geminga.bookie.v1.Bookie.Execute:output_type -> geminga.bookie.v1.ExecuteResponse
+	7,  // 56: geminga.bookie.v1.Bookie.Read:output_type -> geminga.bookie.v1.ReadResponse
+	9,  // 57: geminga.bookie.v1.Bookie.ReadShort:output_type -> geminga.bookie.v1.ReadShortResponse
+	12, // 58: geminga.bookie.v1.Bookie.Status:output_type -> geminga.bookie.v1.StatusResponse
+	17, // 59: geminga.bookie.v1.Metadata.Get:output_type -> geminga.bookie.v1.GetResponse
+	19, // 60: geminga.bookie.v1.Metadata.List:output_type -> geminga.bookie.v1.ListResponse
+	21, // 61: geminga.bookie.v1.Metadata.Commit:output_type -> geminga.bookie.v1.CommitResponse
+	23, // 62: geminga.bookie.v1.Metadata.Watch:output_type -> geminga.bookie.v1.WatchResponse
+	33, // 63: geminga.bookie.v1.Raft.InstallSnapshot:output_type -> geminga.bookie.v1.RaftResponse
+	30, // 64: geminga.bookie.v1.Raft.Fetch:output_type -> geminga.bookie.v1.FetchResponse
+	43, // 65: geminga.bookie.v1.Raft.Snapshot:output_type -> geminga.bookie.v1.SnapshotChunk
+	26, // 66: geminga.bookie.v1.Raft.Compare:output_type -> geminga.bookie.v1.CompareResponse
+	47, // 67: geminga.bookie.v1.Daemon.Report:output_type -> geminga.bookie.v1.ReportResponse
+	54, // [54:68] is the sub-list for method output_type
+	40, // [40:54] is the sub-list for method input_type
 	40, // [40:40] is the sub-list for extension type_name
 	40, // [40:40] is the sub-list for extension extendee
 	0,  // [0:40] is the sub-list for field type_name
@@ -3701,9 +3799,9 @@ func file_bookie_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_bookie_proto_rawDesc), len(file_bookie_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   45,
+			NumMessages:   47,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_bookie_proto_goTypes,
 		DependencyIndexes: file_bookie_proto_depIdxs,

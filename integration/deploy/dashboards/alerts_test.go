@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"geminga/integration/internal/harness"
+	"geminga/pkg/security/certs"
 )
 
 var (
@@ -47,7 +48,7 @@ func TestAlerts(t *testing.T) {
 	}
 	run(t, "promtool", "check", "config", "--lint-fatal", deployed+"prometheus.yaml")
 	dir := t.TempDir()
-	c, kafka := startOnSmallDisks(t, dir)
+	c, kafka := startOnSmallDisks(t, dir, certificate(t, dir, 0))
 	client, err := pulsar.NewClient(pulsar.ClientOptions{URL: c.URLs[0], EnableTransaction: true, Logger: plog.DefaultNopLogger()})
 	check(t, err)
 	t.Cleanup(client.Close)
@@ -76,6 +77,12 @@ func TestAlerts(t *testing.T) {
 
 	replicateToNowhere(t, c.Brokers[0], func() { p.fires("GemingaReplicationStopped", "to west") })
 
+	expiring := certificate(t, dir, 72*time.Hour)
+	p.fires("GemingaCertificateExpiring", "broker-1 has 2d 23h")
+	check(t, os.WriteFile(expiring.CertFile, nil, 0o644))
+	p.fires("GemingaCertificateUnusable", "broker-1")
+	certificate(t, dir, 0)
+
 	filler := filepath.Join(dir, "bookie-3", "filler")
 	fill(t, filler)
 	p.fires("GemingaDiskFillingUp", "bookie-3")
@@ -88,6 +95,8 @@ func TestAlerts(t *testing.T) {
 	check(t, open.Abort(t.Context()))
 	consume(t, stuck)
 	consume(t, subscribe(t, client, "audit", "archive"))
+
+	stopThenKill(p, c.Brokers[0], c.Brokers[1])
 
 	c.Bookies[2].Kill()
 	p.fires("GemingaProcessDown", "bookie-3")
@@ -118,6 +127,33 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
+// stopThenKill shows that a broker is missed only after a kill, and only until it is forgotten.
+func stopThenKill(p *prometheus, asked, broker *harness.Proc) {
+	notMissed := func() (bool, any) { return p.firing()["GemingaBrokerMissing"] == "", p.firing() }
+	check(p.T, broker.Term(time.Minute))
+	p.fires("GemingaMemberGone", "1 broker")
+	time.Sleep(5 * time.Second)
+	if ok, firing := notMissed(); !ok {
+		p.Errorf("alerts after an orderly stop: %v", firing)
+	}
+	check(p.T, errors.Join(broker.Start(), broker.WaitReady(p.Context())))
+	p.silentExcept("GemingaProducersThrottled")
+	broker.Kill()
+	p.fires("GemingaBrokerMissing", broker.HTTP)
+	call(p.T, asked, "DELETE", "geminga/v1/brokers/"+broker.HTTP, "")
+	p.until("the broker is forgotten", notMissed)
+	check(p.T, errors.Join(broker.Start(), broker.WaitReady(p.Context())))
+}
+
+// certificate writes or replaces that of the brokers.
+func certificate(t *testing.T, dir string, validFor time.Duration) certs.Options {
+	ca, err := certs.NewCA("alerts", 0)
+	check(t, err)
+	files, err := ca.IssueFiles(dir, certs.Request{Name: "broker", ValidFor: validFor})
+	check(t, err)
+	return files
+}
+
 func run(t *testing.T, args ...string) {
 	t.Helper()
 	if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
@@ -125,7 +161,7 @@ func run(t *testing.T, args ...string) {
 	}
 }
 
-func startOnSmallDisks(t *testing.T, dir string) (_ *harness.Cluster, kafka string) {
+func startOnSmallDisks(t *testing.T, dir string, tls certs.Options) (_ *harness.Cluster, kafka string) {
 	for _, id := range []string{"bookie-1", "bookie-2", "bookie-3"} {
 		disk := filepath.Join(dir, id)
 		check(t, os.Mkdir(disk, 0o755))
@@ -139,7 +175,8 @@ func startOnSmallDisks(t *testing.T, dir string) (_ *harness.Cluster, kafka stri
 	for range 2 {
 		kafka, err = harness.FreeAddr()
 		check(t, err)
-		broker, err := c.NewBroker("kafkaListeners=PLAINTEXT://"+kafka, "transactionCoordinatorEnabled=true")
+		broker, err := c.NewBroker("kafkaListeners=PLAINTEXT://"+kafka, "transactionCoordinatorEnabled=true",
+			"brokerClientCertificateFilePath="+tls.CertFile, "brokerClientKeyFilePath="+tls.KeyFile, "tlsCertRefreshCheckDurationSec=1")
 		check(t, err)
 		c.Brokers = append(c.Brokers, broker)
 	}
@@ -155,25 +192,26 @@ func startOnSmallDisks(t *testing.T, dir string) (_ *harness.Cluster, kafka stri
 	return c, kafka
 }
 
+func call(t *testing.T, broker *harness.Proc, method, path, body string) {
+	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+broker.HTTP+"/admin/"+path, strings.NewReader(body))
+	check(t, err)
+	answer, err := http.DefaultClient.Do(req)
+	check(t, err)
+	answer.Body.Close()
+	if answer.StatusCode/100 != 2 {
+		t.Fatalf("%s %s: %s", method, path, answer.Status)
+	}
+}
+
 // replicateToNowhere has public/default replicated to a port at which nobody listens, while during runs.
 func replicateToNowhere(t *testing.T, broker *harness.Proc, during func()) {
 	nobody, err := harness.FreeAddr()
 	check(t, err)
-	call := func(method, path, body string) {
-		req, err := http.NewRequestWithContext(t.Context(), method, "http://"+broker.HTTP+"/admin/v2/"+path, strings.NewReader(body))
-		check(t, err)
-		answer, err := http.DefaultClient.Do(req)
-		check(t, err)
-		answer.Body.Close()
-		if answer.StatusCode/100 != 2 {
-			t.Fatalf("%s %s: %s", method, path, answer.Status)
-		}
-	}
-	call("PUT", "clusters/west", `{"brokerServiceUrl":"pulsar://`+nobody+`"}`)
-	call("POST", "tenants/public", `{"allowedClusters":["standalone","west"]}`)
-	call("POST", "namespaces/public/default/replication", `["standalone","west"]`)
+	call(t, broker, "PUT", "v2/clusters/west", `{"brokerServiceUrl":"pulsar://`+nobody+`"}`)
+	call(t, broker, "POST", "v2/tenants/public", `{"allowedClusters":["standalone","west"]}`)
+	call(t, broker, "POST", "v2/namespaces/public/default/replication", `["standalone","west"]`)
 	during()
-	call("DELETE", "namespaces/public/default/replication", "")
+	call(t, broker, "DELETE", "v2/namespaces/public/default/replication", "")
 }
 
 // abandonGroup leaves a Kafka group at the present end of a topic.

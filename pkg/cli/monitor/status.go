@@ -19,7 +19,17 @@ func Cluster(s *session.Session) *cobra.Command {
 	status := s.AdminCommand("status", "Show traffic, brokers and bookies, and what is wrong with them", showStatus)
 	status.Long = "Shows the cluster, and ends with code 7 if a broker, a bookie or a group of bookies does not work.\n" +
 		"Warnings and stuck subscriptions are shown, and do not change the code. Only a superuser sees brokers and bookies."
-	return session.Group("cluster", "See whether the cluster works", status)
+	forget := s.AdminCommand("forget BROKER", "Stop missing a broker that is gone for good", forgetBroker)
+	forget.Long = "A broker that ends without being told to stop is missing until it is back. This takes it off the list.\n" +
+		"Nothing else is deleted, and the broker may still come back. For a bookie, use bookied decommission."
+	return session.Group("cluster", "See whether the cluster works", status, forget)
+}
+
+func forgetBroker(ctx context.Context, c session.Call) error {
+	if err := c.Admin.ForgetBroker(ctx, c.Args[0]); err != nil {
+		return session.Fail(session.CodeOf(err), err, "geminga cluster status shows a superuser which brokers are missing.")
+	}
+	return c.Done("Forgot the broker %s.", c.Args[0])
 }
 
 type status struct {
@@ -37,7 +47,7 @@ func showStatus(ctx context.Context, c session.Call) error {
 			return err
 		}
 		who, err := c.Admin.Session(ctx)
-		st.Cluster, st.Version, st.Problems = who.Cluster, who.Version, problemsOf(st.Overview)
+		st.Cluster, st.Version, st.Problems = who.Cluster, who.Version, Problems(st.Overview)
 		return err
 	})
 	if err == nil {
@@ -50,8 +60,15 @@ func showStatus(ctx context.Context, c session.Call) error {
 	return err
 }
 
-func problemsOf(o adminclient.Overview) []string {
+// Problems says which brokers, bookies and groups do not work.
+func Problems(o adminclient.Overview) []string {
 	problems := []string{}
+	for _, b := range o.AbsentBrokers {
+		if b.State == "missing" {
+			problems = append(problems,
+				fmt.Sprintf("broker %s is missing%s: start it, or run geminga cluster forget %[1]s", b.Name, noticed(o, b)))
+		}
+	}
 	for _, b := range o.Brokers {
 		if b.Error != "" {
 			problems = append(problems, fmt.Sprintf("broker %s does not answer: %s", b.Name, b.Error))
@@ -70,14 +87,17 @@ func problemsOf(o adminclient.Overview) []string {
 	}
 	for _, g := range o.Groups {
 		if g.State != "writable" {
-			name := fmt.Sprint("ledger group ", g.Group)
-			if g.Metadata {
-				name = "the metadata group"
-			}
-			problems = append(problems, strings.TrimSuffix(fmt.Sprintf("%s is %s: %s", name, plain(g.State), g.Problem), ": "))
+			problems = append(problems, strings.TrimSuffix(fmt.Sprintf("%s is %s: %s", g.Name(), plain(g.State), g.Problem), ": "))
 		}
 	}
 	return problems
+}
+
+func noticed(o adminclient.Overview, b adminclient.AbsentBroker) string {
+	if b.Since == 0 {
+		return ""
+	}
+	return " (noticed " + units.Age(time.Duration(max(0, o.Time-b.Since))*time.Millisecond) + " ago)"
 }
 
 func plain(state string) string { return strings.ReplaceAll(state, "_", "-") }
@@ -151,11 +171,14 @@ func printBrokers(out *terminal.Stream, o adminclient.Overview) {
 			units.RoughSize(b.MemoryBytes), units.Count(b.Topics), units.Count(b.Connections), units.Rate(b.MsgRateIn),
 			units.Rate(b.MsgRateOut)})
 	}
+	for _, b := range o.AbsentBrokers {
+		rows = append(rows, append([]string{b.Name, b.State}, make([]string, 7)...))
+	}
 	out.Table([]string{"BROKER", "STATE", ">UP", ">CORES", ">MEMORY", ">TOPICS", ">CONNECTIONS", ">IN/s", ">OUT/s"}, rows)
 }
 
 func notesOf(o adminclient.Overview) (notes []string) {
-	for _, problem := range problemsOf(o) {
+	for _, problem := range Problems(o) {
 		notes = append(notes, "Problem: "+problem)
 	}
 	for _, warning := range o.Warnings {

@@ -37,6 +37,7 @@ type Broker struct {
 	Stats        *stats.Stats
 	AllTopics    *catalog.TopicLists
 	AllTenants   *catalog.Tenants
+	AllPolicies  *catalog.Policies
 	Replicators  *replicator.Manager
 	Standalone   bool
 
@@ -72,8 +73,8 @@ func BrokerOf(server *broker.Server) *Broker {
 		Schemas: c.Schemas, Catalog: c, TopicLists: c.Lists, ForceDeleter: c.ForceDeleter, AllTopics: c.Lists, AllTenants: c.Tenants,
 		Brokers: o.Brokers, Lookups: o.Lookups, Listeners: o.Listeners,
 		Topics: t.Admin, Subscriptions: t.Subscriptions, Messages: t.Messages,
-		Replicators: server.Replicators,
-		Bundles:     server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings,
+		Replicators: server.Replicators, AllPolicies: c.Policies,
+		Bundles: server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings,
 		Standalone:   server.Options.Standalone,
 		Transactions: server.Transactions, TopicTransactions: t,
 		Offloader: t.Admin, Backups: server.Backups,

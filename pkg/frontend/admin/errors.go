@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/roster"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/tiering"
 	"geminga/pkg/broker/transactions"
@@ -80,6 +81,8 @@ var statusTable = []struct {
 	{catalog.ErrOwnCluster, http.StatusPreconditionFailed},
 	{ownership.ErrBadDestination, http.StatusConflict},
 	{ownership.ErrNoBroker, http.StatusNotFound},
+	{roster.ErrUnknown, http.StatusNotFound},
+	{roster.ErrAlive, http.StatusConflict},
 	{catalog.ErrBadBundle, http.StatusPreconditionFailed},
 	{catalog.ErrNoNamespace, http.StatusNotFound},
 	{catalog.ErrNamespaceExists, http.StatusConflict},

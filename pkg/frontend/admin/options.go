@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 
+	"geminga/pkg/broker/roster"
+	"geminga/pkg/frontend/admin/checkup"
 	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/security/auth"
@@ -23,6 +25,8 @@ type Options struct {
 	PeerTLS bool         // those requests never use plain HTTP
 
 	Storage func() overview.Storage // nil: the overview shows no bookies
+	Roster  *roster.Roster          // nil: there are no other brokers
+	Daemon  checkup.Daemon          // zero: there are no reports
 
 	Origins   *origin.Guard // nil: pages of no other origin are trusted
 	Mounts    []Mount

@@ -2,22 +2,27 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/frontend/admin/checkup"
 	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/sys/selfreport"
 )
 
 // The paths on which brokers ask each other.
 const (
 	pathPulse      = pathOwn + "/broker"
 	pathOpenTopics = pathOwn + "/broker/topics"
+	pathReport     = pathOwn + "/broker/report"
 )
 
 // surveyAPI serves the views of the whole cluster. They show each caller only what it may see.
@@ -27,6 +32,7 @@ type surveyAPI struct {
 	guard     *guard
 	inventory *inventory.Inventory
 	overview  *overview.Overview
+	checkup   checkup.Sources
 }
 
 func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *surveyAPI {
@@ -37,8 +43,12 @@ func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *su
 	a.overview = overview.New(overview.Sources{
 		Version: b.Brokers.Version, Counters: b.Stats.Counters, Readiness: probes.Readiness, Storage: o.Storage,
 		Live: b.Brokers.Live, Leader: b.Brokers.Leader, PulseAt: a.pulseAt, Topics: a.inventory.Current,
-		Backups: backupsOf(b.Backups),
+		Backups: backupsOf(b.Backups), Roster: o.Roster,
 	})
+	a.checkup = checkup.Sources{
+		Daemon: o.Daemon, Standalone: b.Standalone, Live: b.Brokers.Live, ReportAt: a.reportAt, Topics: a.inventory.Current,
+		Policies: b.AllPolicies,
+	}
 	return a
 }
 
@@ -66,6 +76,15 @@ func (a *surveyAPI) surveyRoutes() []route {
 			"GET", pathOwn + "/topics" + pathTopicName, mayLookUp, "one topic with its partitions and subscriptions, as of now",
 			a.on.topic(a.serveTopic),
 		},
+		{"DELETE", pathOwn + "/brokers/{broker}", superuser, "forgets a broker that is gone for good", a.on.broker(a.serveForget)},
+		{
+			"GET", pathOwn + "/checkup", superuser, "what `geminga doctor` checks; with `details=true` also metrics and stacks",
+			a.withReports(func(ctx context.Context, details bool) any { return a.checkup.Collect(ctx, details) }),
+		},
+		{
+			"GET", pathReport, superuser, "what a broker gives to the checkup; for other brokers",
+			a.withReports(func(_ context.Context, details bool) any { return a.checkup.Report(details) }),
+		},
 		{"GET", pathPulse, superuser, "what a broker gives to the overview; for other brokers", a.on.broker(a.servePulse)},
 		{"GET", pathOpenTopics, superuser, "the topics that a broker has open; for other brokers", a.on.broker(a.serveOpenTopics)},
 	}
@@ -75,6 +94,19 @@ func wantsFresh(r *http.Request) bool { return r.URL.Query().Get("fresh") == "tr
 
 func (a *surveyAPI) serveOverview(w http.ResponseWriter, r *http.Request) error {
 	return reply(w, a.overview.Describe(r.Context(), a.guard.viewer(r), wantsFresh(r)), nil)
+}
+
+func (a *surveyAPI) serveForget(w http.ResponseWriter, r *http.Request) error {
+	return replyNoContent(w, a.opts.Roster.Forget(r.Context(), r.PathValue("broker")))
+}
+
+func (a *surveyAPI) withReports(answer func(ctx context.Context, details bool) any) http.HandlerFunc {
+	return a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
+		if a.checkup.Report == nil {
+			return refusal.ErrNotSupported
+		}
+		return reply(w, answer(r.Context(), r.URL.Query().Get("details") == "true"), nil)
+	})
 }
 
 func (a *surveyAPI) serveTenants(w http.ResponseWriter, r *http.Request) error {
@@ -150,6 +182,15 @@ func (a *surveyAPI) serveOpenTopics(w http.ResponseWriter, r *http.Request) erro
 func (a *surveyAPI) pulseAt(ctx context.Context, m ownership.Member) (p overview.Pulse, err error) {
 	err = a.ask(ctx, m, pathPulse, &p)
 	return p, err
+}
+
+func (a *surveyAPI) reportAt(ctx context.Context, m ownership.Member, details bool) (*selfreport.Daemon, error) {
+	d := &selfreport.Daemon{}
+	err := a.ask(ctx, m, fmt.Sprintf("%s?details=%t", pathReport, details), d)
+	if err != nil && statusOf(err) == http.StatusNotFound {
+		return nil, errors.ErrUnsupported
+	}
+	return d, err
 }
 
 // openAt may return more than was chosen: an older build knows only the parameter topic, and only once.

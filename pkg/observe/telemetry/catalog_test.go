@@ -17,6 +17,8 @@ import (
 
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/gateway"
+	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/roster"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/tiering"
 	"geminga/pkg/broker/transactions"
@@ -166,6 +168,8 @@ func catalog(t *testing.T) []catalogSection {
 		succeeds(t, err)
 		sockets.Close(t.Context())
 		_, err = restproducer.New(nil, p)
+		succeeds(t, err)
+		_, err = roster.New(roster.Env{Live: func() []ownership.Member { return []ownership.Member{{ID: "b"}} }, MeterProvider: p})
 		succeeds(t, err)
 	})
 	sections := []catalogSection{{"## brokerd\n\n### Always", append(ofBroker, known...)}}

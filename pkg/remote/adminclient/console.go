@@ -194,6 +194,15 @@ type Overview struct {
 	Brokers        []Broker `json:"brokers,omitempty"`
 	Bookies        []Bookie `json:"bookies,omitempty"`
 	Groups         []Group  `json:"groups,omitempty"`
+
+	AbsentBrokers []AbsentBroker `json:"absentBrokers,omitempty"`
+	Backups       *BackupAge     `json:"backups,omitempty"` // nil: there is no object store
+}
+
+// BackupAge is of an Overview.
+type BackupAge struct {
+	Last            int64 `json:"last"`            // Unix milliseconds; 0: there is none
+	IntervalSeconds int64 `json:"intervalSeconds"` // 0: they are not scheduled
 }
 
 // Latency is that of the last minute.
@@ -243,6 +252,14 @@ type Group struct {
 	Replicas []string `json:"replicas"`
 	State    string   `json:"state"` // writable, read_only or leaderless
 	Problem  string   `json:"problem,omitempty"`
+}
+
+// Name is what people call the group.
+func (g Group) Name() string {
+	if g.Metadata {
+		return "the metadata group"
+	}
+	return fmt.Sprint("ledger group ", g.Group)
 }
 
 // Overview answers while bookies are down too.

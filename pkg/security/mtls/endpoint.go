@@ -176,3 +176,11 @@ func (c *conn) Close() error {
 	c.owner.mu.Unlock()
 	return c.NetConn().Close()
 }
+
+// Source returns the certificates, or nil without TLS.
+func (e *Endpoint) Source() *certs.Source {
+	if e == nil {
+		return nil
+	}
+	return e.source
+}

@@ -62,6 +62,7 @@ func (b *Bookie) serve() {
 	bookiepb.RegisterMetadataServer(b.server, &metadataService{
 		meta: b.meta, client: b.client, self: b.self, metrics: b.metrics, log: b.log,
 	})
+	bookiepb.RegisterDaemonServer(b.server, reportService{bookie: b})
 	bookierpc.RegisterRelay(b.server, b.relayConn)
 	bookiepb.RegisterRaftServer(b.server, &replica.PeerService{Service: service, Group: b.groups.Get})
 	b.work.Go(func() {

@@ -36,6 +36,7 @@ import (
 //	/load/brokers/<broker>                            its load as a whole; all brokers watch these
 //	/load/bundles/<broker>                            the same with its notable bundles; the leader reads these
 //	/load/plan                                        the moves and splits that the leader has ordered last
+//	/roster/<broker>                                  that it belongs to the cluster, and whether it has left in order
 //	/settings/<name>                                  SettingInfo: overrides the brokers' files
 //	/stores/<name>                                    text: names the object by which brokers recognize an object store
 //	/backup/…                                         the lease, the jobs and the status of backups
@@ -66,6 +67,7 @@ const (
 	DedupPrefix       = "/dedup/"
 	KafkaNodesPrefix  = "/kafka/nodes/"
 	LeftoversPrefix   = "/leftovers/"
+	RosterPrefix      = "/roster/"
 	SettingsPrefix    = "/settings/"
 	PeerClientsPrefix = "/peerclients/"
 

@@ -87,7 +87,7 @@ func isRecord(key string) bool {
 	ofMachines := key == metadata.ClusterKey || key == metadata.UUIDKey || hasPrefix(key,
 		"/counters/", "/listeners/", "/load/", metadata.BookiesPrefix, metadata.BookieModesPrefix, metadata.GroupsPrefix,
 		metadata.OwnersPrefix, metadata.KafkaNodesPrefix, metadata.LeftoversPrefix, metadata.PeerClientsPrefix,
-		metadata.StoresPrefix, metadata.BackupPrefix)
+		metadata.RosterPrefix, metadata.StoresPrefix, metadata.BackupPrefix)
 	takenApart := hasPrefix(key, ListPrefixes()...) ||
 		hasPrefix(key, metadata.LedgerPagesPrefix, metadata.CursorsPrefix, groupoffsets.Prefix)
 	return !ofMachines && !takenApart

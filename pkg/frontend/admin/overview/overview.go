@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/roster"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/observe/health"
@@ -26,6 +27,7 @@ type Sources struct {
 	Storage   func() Storage            // nil: bookies are not shown
 	Live      func() []ownership.Member // this broker first
 	Leader    func() ownership.Member
+	Roster    *roster.Roster
 	// PulseAt calls PulseHere of another broker.
 	PulseAt func(context.Context, ownership.Member) (Pulse, error)
 	// Backups returns how they stand. It is nil without an object store.
@@ -55,6 +57,8 @@ type Cluster struct {
 	Bookies        []Bookie `json:"bookies,omitzero"`
 	Groups         []Group  `json:"groups,omitzero"`
 	Backups        *Backups `json:"backups,omitempty"`
+
+	AbsentBrokers []roster.Broker `json:"absentBrokers,omitempty"`
 }
 
 // Backups says how old the newest backup is.
@@ -82,7 +86,7 @@ func (o *Overview) Describe(ctx context.Context, v inventory.Viewer, fresh bool)
 	var asked sync.WaitGroup
 	if v.May(authz.Request{Need: authz.Superuser}) {
 		live, leader := o.from.Live(), o.from.Leader()
-		c.Brokers = make([]Broker, len(live))
+		c.Brokers, c.AbsentBrokers = make([]Broker, len(live)), o.from.Roster.Absent(live)
 		for i, m := range live {
 			asked.Go(func() { c.Brokers[i] = o.broker(ctx, m, i == 0, m.ID == leader.ID) })
 		}

@@ -15,6 +15,7 @@ import (
 
 	"geminga/pkg/observe/tracing"
 	"geminga/pkg/storage/vfs"
+	"geminga/pkg/sys/selfreport"
 	"geminga/rpc/bookiepb"
 )
 
@@ -75,6 +76,9 @@ type Options struct {
 	LostAfter              time.Duration // how long a move waits for entries that no replica has; default 5 min
 
 	ScrubBytesPerSecond int64 // how fast the journal is read to find damage; default 4 MiB/s, negative: never
+
+	// Report returns a selfreport.Daemon as JSON; nil: the bookie is not a daemon of its own.
+	Report func(disks []selfreport.Disk, details bool) ([]byte, error)
 
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider

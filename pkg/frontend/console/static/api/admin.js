@@ -47,6 +47,9 @@ export async function change(method, path, body) {
   }
 }
 
+/** @param {string} name */
+export const forgetBroker = (name) => change('DELETE', `${own}/brokers/${encodeURIComponent(name)}`);
+
 /** The paths of Pulsar's admin REST. */
 export const paths = {
   /** @param {string} name */

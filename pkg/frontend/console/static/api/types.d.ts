@@ -152,6 +152,12 @@ export interface Broker extends Rates {
   publishLatency?: Latency;
 }
 
+export interface AbsentBroker {
+  name: string;
+  state: 'left' | 'missing';
+  since: number;
+}
+
 export interface Bookie {
   id: string;
   address: string;
@@ -181,6 +187,7 @@ export interface Overview {
   totals: Figures & { topics: number; kafkaGroups: number; stuckSubscriptions: number };
   publishLatency?: Latency;
   brokers?: Broker[];
+  absentBrokers?: AbsentBroker[];
   bookies?: Bookie[];
   groups?: RaftGroup[];
   backups?: { last: number; bytes: number; intervalSeconds: number };

@@ -27,12 +27,15 @@ const chartKinds = [
 /** They outlive the page, so that they keep their points while another page is shown. */
 const charts = chartKinds.map((kind) => ({ ...kind, ...chart(kind) }));
 
+/** @param {Overview['absentBrokers']} absent */
+const missing = (absent = []) => absent.filter(({ state }) => state === 'missing');
+
 /**
  * What is wrong with the cluster. Something that several brokers say is said once.
  * @param {Overview} overview
  * @returns {['bad' | 'warn', string][]}
  */
-function troubles({ warnings, brokers = [], bookies = [], groups = [] }) {
+function troubles({ warnings, absentBrokers, brokers = [], bookies = [], groups = [] }) {
   /** @param {(broker: typeof brokers[number]) => string[]} said */
   function merged(said) {
     return [...new Set(brokers.flatMap(said))].map((text) => {
@@ -42,6 +45,7 @@ function troubles({ warnings, brokers = [], bookies = [], groups = [] }) {
   }
   const leaderless = groups.filter(({ state }) => state === 'leaderless').length;
   const bad = [
+    ...missing(absentBrokers).map(({ name }) => `The broker ${name} is missing. Start it, or forget it on the page Brokers`),
     ...merged(({ reasons = [] }) => reasons.map(({ reason }) => `Not ready: ${reason}`)),
     ...(leaderless ? [`${plural(leaderless, 'group of bookies has', 'groups of bookies have')} no leader`] : []),
   ];
@@ -54,12 +58,12 @@ function troubles({ warnings, brokers = [], bookies = [], groups = [] }) {
 }
 
 /** @param {Overview} overview */
-function summary({ totals, brokers, bookies, backups }) {
+function summary({ totals, brokers, absentBrokers, bookies, backups }) {
   const link = (/** @type {string} */ href, /** @type {number} */ n) => h('a', { href }, count(n));
   const stuck = totals.stuckSubscriptions ? h('a', { class: 'bad', href: links.subscriptions({ state: 'stuck' }) }, `${count(totals.stuckSubscriptions)} stuck`) : 'none stuck';
   const groups = totals.kafkaGroups > 0 && h('div', {}, 'with ', h('a', { href: links.groups }, plural(totals.kafkaGroups, 'Kafka group')));
   return figures([
-    !!brokers && ['Brokers', link(links.brokers, brokers.length), `${brokers.filter(({ ready }) => ready).length} ready`],
+    !!brokers && ['Brokers', link(links.brokers, brokers.length + missing(absentBrokers).length), `${brokers.filter(({ ready }) => ready).length} ready`],
     !!bookies && ['Bookies', link(links.bookies, bookies.length), `${bookies.filter(({ state }) => state === 'writable').length} writable`],
     ['Topics', link(links.topics(), totals.topics), [`${bytes(totals.storageBytes)} stored`, !!totals.offloadedBytes && h('div', {}, `${bytes(totals.offloadedBytes)} in an object store`)]],
     ['Subscriptions', link(links.subscriptions(), totals.subscriptions), [groups, stuck]],

@@ -1,0 +1,59 @@
+package checkup
+
+import (
+	"context"
+
+	"geminga/pkg/frontend/admin/inventory"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/policy"
+	"geminga/pkg/sys/selfreport"
+)
+
+// systemNamespace has the coordinators, whose logs the broker trims itself.
+const systemNamespace = "pulsar/system"
+
+func (from *Sources) namespaces(ctx context.Context) (all []selfreport.Namespace, _ error) {
+	policies, err := from.Policies.All(ctx)
+	if err != nil {
+		return nil, err
+	}
+	topics, err := from.Topics(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	index := map[naming.NamespaceName]int{}
+	for _, ns := range topics.Namespaces() {
+		if ns.String() != systemNamespace {
+			index[ns] = len(all)
+			all = append(all, selfreport.Namespace{Name: ns.String(), LimitsBacklog: limitsBacklog(new(policies.OfNamespace(ns)))})
+		}
+	}
+	for name, readers := range topics.Readers() {
+		if i, known := index[name.NamespaceName()]; known && name.IsPersistent() {
+			addTopic(&all[i], name, readers, new(policies.OfTopic(name)))
+		}
+	}
+	return all, nil
+}
+
+func addTopic(ns *selfreport.Namespace, name naming.TopicName, readers inventory.Readers, p *policy.Policies) {
+	ns.Topics++
+	// Kafka's own retention does not wait for groups, but it does for Pulsar's subscriptions.
+	kafkas := p.Kafka != nil && p.Kafka.OwnsRetention
+	if !limitsBacklog(p) && (!kafkas || readers.Subscriptions > 0) {
+		ns.Unlimited.Add(name.String())
+	}
+	if readers == (inventory.Readers{}) && !kafkas && !keepsMessages(p) {
+		ns.Unkept.Add(name.String())
+	}
+}
+
+func limitsBacklog(p *policy.Policies) bool {
+	size, age := p.BacklogQuotas[policy.QuotaOfSize], p.BacklogQuotas[policy.QuotaOfAge]
+	return p.MessageTTL != nil && *p.MessageTTL > 0 || size != nil && size.Bytes > 0 || age != nil && age.Seconds > 0
+}
+
+func keepsMessages(p *policy.Policies) bool {
+	retains := p.Retention != nil && p.Retention.Minutes != 0 && p.Retention.MB != 0
+	return retains || p.CompactionThreshold != nil && *p.CompactionThreshold > 0
+}
