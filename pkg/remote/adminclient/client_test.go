@@ -155,7 +155,7 @@ func TestARateLimitIsWaitedOut(t *testing.T) {
 
 func TestAnIdempotentClientOutlastsARestart(t *testing.T) {
 	for name, fail := range map[string]http.HandlerFunc{
-		"502": answer(502, ""), "503": answer(503, ""), "504": answer(504, ""),
+		"500": answer(500, ""), "502": answer(502, ""), "503": answer(503, ""), "504": answer(504, ""),
 		"no answer": func(w http.ResponseWriter, _ *http.Request) {
 			conn, _, _ := http.NewResponseController(w).Hijack()
 			conn.Close()

@@ -19,6 +19,8 @@ func (c *Client) repeats(method string, err error, attempt int) bool {
 		return true
 	case http.StatusServiceUnavailable:
 		return (method == http.MethodGet || c.opts.Idempotent) && attempt < busyRetries
+	case http.StatusInternalServerError: // Pulsar's answer also while a topic loads or moves
+		return c.opts.Idempotent && attempt < busyRetries
 	case http.StatusBadGateway, http.StatusGatewayTimeout:
 		return c.opts.Idempotent
 	}
