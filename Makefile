@@ -276,6 +276,9 @@ campaign.s3: build ## offloading to a SeaweedFS that loses answers, under kills 
 campaign.migration: build ## move a real Pulsar by docs/operating/migrating.md; needs Maven and Java; ARGS='-migration.pulsar 5.0.1 -secure'
 	$(INTEGRATION) -timeout 60m -v -run '^(TestGuide|TestEstatesOnPulsar)$$' ./migration -bin ../../$(BIN) -migration.pulsar 4.2.4 $(ARGS)
 
+campaign.kafka-migration: build ## move a real Kafka with a Flink job, and time the copy beside MirrorMaker 2; needs Maven and Java
+	$(INTEGRATION) -timeout 60m -v -run '^TestRealKafka$$' ./migration/kafka -bin ../../../$(BIN) -kafka.version 4.3.1 $(ARGS)
+
 campaign.full-size: build ## the integration tests at their full sizes, which make test reduces
 	$(INTEGRATION) -p 1 -parallel 1 -timeout 60m -v . $(SUBJECTS) -full $(ARGS)
 

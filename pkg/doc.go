@@ -32,6 +32,7 @@
 //	            a topic's part in transactions and replication; ledgers in object stores (archive), and when they go there (offload)
 //	remote      what reaches a cluster from outside: our clients of Pulsar's protocol (client) and REST (adminclient), the copy of an
 //	            entry for another cluster (entrycopy), and the move from a Pulsar (migration, verification)
+//	            or from a Kafka (kafkamove, kafkaclient, registrycopy)
 //	storage     bookies, their journal and their client; the state machines of ledgers and of the metadata; object stores
 //	security    who a client is (auth), what its role may do (authz), which pages may ask (origin), TLS (certs), and mutual TLS between the daemons (mtls)
 //	cli         the commands of geminga, which link nothing of brokers or bookies

@@ -62,7 +62,7 @@ var layout = map[string]rules{
 			"pulsarpb refusal replication schema series serving subscription topic topicstats", true, true,
 	},
 	"broker/serving": {
-		"archive auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkareaders " +
+		"archive auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkaimport kafkareaders " +
 			"ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload offsetlog ownership policy " +
 			"pulsarpb ratelimit refusal replication schema series sharedlog subscription tiering topic topicstats txn txnbuffer", true, true,
 	},
@@ -86,7 +86,7 @@ var layout = map[string]rules{
 	"cli/contexts": {"certs textfile", false, false},
 	"cli/manage":   {"adminclient configs contexts naming session terminal textfile units", true, false},
 	"cli/messages": {"adminclient brokers client naming pulsarpb schemacodec session terminal textfile units", true, true},
-	"cli/migrate":  {"adminclient brokers contexts migration session terminal units", false, false},
+	"cli/migrate":  {"adminclient brokers contexts kafkaclient kafkamove migration registrycopy session terminal units", false, false},
 	"cli/monitor":  {"adminclient session terminal units", false, false},
 	"cli/policies": {"adminclient session units", false, false},
 	"cli/regions":  {"adminclient session textfile units", false, false},
@@ -118,14 +118,14 @@ var layout = map[string]rules{
 	"frontend/kafka": {
 		"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin kafkabatch kafkareaders ledger " +
 			"lifecycle logerror metadata metastore naming offsetlog operate ownership policy refusal schema serving statelog topic " +
-			"topicconfig transactions txn txnbuffer txnstate", true, true,
+			"kafkaimport topicconfig transactions txn txnbuffer txnstate", true, true,
 	},
 	"frontend/kafka/coordinator": {
 		"authz backup group groupoffsets kafkareaders manifest metadata statelog versionedkey", true, true,
 	},
 	"frontend/kafka/group":       {"recordcodec", false, false},
 	"frontend/kafka/operate":     {"auth authz catalog coordinator group kafkaadmin naming policy topicconfig", false, false},
-	"frontend/kafka/topicconfig": {"kafkabatch policy", false, false},
+	"frontend/kafka/topicconfig": {"kafkabatch kafkaimport policy", false, false},
 	"frontend/pulsar": {
 		"auth authz broker catalog entryformat eventloop executor ingress keyshared ledger lifecycle logerror metadata metastore " +
 			"naming ownership peerclients protocol pulsarpb refusal replication schema serving statelog subscription topic tracing " +
@@ -140,6 +140,7 @@ var layout = map[string]rules{
 	"messaging/entryformat": {"protoscan pulsarpb", false, false},
 	"messaging/idempotence": {"", false, false},
 	"messaging/kafkabatch":  {"entryformat protoscan pulsarpb", false, false},
+	"messaging/kafkaimport": {"kafkabatch", false, false},
 	"messaging/managedledger": {
 		"cursor entrycache executor invariant ledger ledgerlist logerror metadata series sharedlog versionedkey", false, true,
 	},
@@ -175,7 +176,7 @@ var layout = map[string]rules{
 	"messaging/topic": {
 		"bounds cursor dedup entryformat executor idempotence invariant kafkabatch kafkareaders ledger ledgerlist logerror " +
 			"managedledger metadata naming numbering offload offsetlog participant pulsarpb ratelimit refusal replication ring " +
-			"series sharedbuf subscription topicstats tracing txn txnbuffer", false, false,
+			"kafkaimport series sharedbuf subscription topicstats tracing txn txnbuffer", false, false,
 	},
 	"messaging/txn":         {"", false, false},
 	"messaging/txnbuffer":   {"ledger txn", false, true},
@@ -189,6 +190,9 @@ var layout = map[string]rules{
 	"remote/adminclient":  {"naming selfreport", false, false},
 	"remote/client":       {"entryformat murmur3 naming protocol protoscan pulsarpb", true, true},
 	"remote/entrycopy":    {"entryformat kafkabatch protoscan", false, false},
+	"remote/kafkaclient":  {"certs javastore kafkabatch kafkaimport textfile", true, true},
+	"remote/kafkamove":    {"jobs kafkabatch kafkaclient kafkaimport migration registrycopy", true, true},
+	"remote/registrycopy": {"jobs", false, false},
 	"remote/migration":    {"adminclient client entrycopy entryformat naming pulsarpb verification", true, true},
 	"remote/verification": {"adminclient client entrycopy entryformat naming pulsarpb", false, false},
 
@@ -197,6 +201,8 @@ var layout = map[string]rules{
 	"security/certs":  {"selfreport textfile", true, false},
 	"security/mtls":   {"certs lifetime rawconn", true, true},
 	"security/origin": {"", false, false},
+
+	"security/javastore": {"", false, false},
 
 	"storage/bookie": {
 		"bookiepb bookierpc clusteruuid datadir fault journal ledger lifetime metadata metagroup meters mtls offline peers placement " +

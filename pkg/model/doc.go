@@ -14,6 +14,7 @@
 //	steps_test.go    the random operations
 //	world_test.go    the broker, its crashes, and time
 //	stores_test.go   offloading, backups, and the loss of all disks
+//	imports_test.go  topics that have been moved from a Kafka
 //	kafka_test.go    Kafka's producers and consumers
 //	pulsar_test.go   Pulsar's
 //

@@ -89,6 +89,9 @@ func (w *world) createTopic() {
 	w.topics = append(w.topics, t)
 	if t.byKafka {
 		w.createByKafka(t)
+		if w.oneIn(2) {
+			w.moveFromKafka(t)
+		}
 		return
 	}
 	w.note("create %s with %d partitions by Pulsar's REST API", name.Local, len(t.partitions))

@@ -93,7 +93,7 @@ start_kafka() {
 	program kafka.Kafka "$conf" >"$TMPDIR/kafka.log" 2>&1 &
 }
 
-# The settings are those of docs/operating/migrating.md, with one replica and short intervals.
+# It keeps the names of topics and translates offsets, with one replica and short intervals.
 check_mirror_maker() {
 	local t=$PREFIX-mirrored kafka source=127.0.0.1:9192
 	start_kafka

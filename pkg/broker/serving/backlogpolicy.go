@@ -11,6 +11,9 @@ import (
 
 // retention is how long, and up to what size, acknowledged messages are kept.
 func (lt *Loaded) retention() (time.Duration, int64) {
+	if _, moving := markOf(lt.policies.Load()); moving {
+		return -1, -1
+	}
 	if r := lt.policies.Load().Retention; r != nil {
 		return r.Time(), r.Bytes()
 	}

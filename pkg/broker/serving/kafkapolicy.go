@@ -1,8 +1,10 @@
 package serving
 
 import (
+	"math"
 	"time"
 
+	"geminga/pkg/messaging/kafkaimport"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/topic"
 )
@@ -23,10 +25,25 @@ func (lt *Loaded) setKafkaOptions(o *topic.Options, p *policy.Policies) {
 	if o.KafkaCompaction {
 		o.Segment.Bytes = k.Number(policy.ConfigSegmentBytes, policy.DefaultSegmentBytes)
 	}
+	if mark, moving := markOf(p); moving {
+		o.CompactionDelay = math.MaxInt64
+		if mark.Copying() {
+			o.ImportsFrom = mark.Source
+		}
+		return
+	}
 	if k.KeysExpire && p.Retention != nil && lt.topics.MayDelete() {
 		o.CompactedRetention = max(0, p.Retention.Time())
 		if o.KafkaCompaction && k.Number(policy.ConfigRetentionBytes, -1) >= 0 {
 			o.CompactedBytes = max(0, p.Retention.Bytes())
 		}
 	}
+}
+
+// markOf reports whether a topic is being moved from a Kafka. It then keeps everything, so that both sides can be compared.
+func markOf(p *policy.Policies) (_ kafkaimport.Mark, moving bool) {
+	if p.Kafka == nil {
+		return kafkaimport.Mark{}, false
+	}
+	return kafkaimport.ParseMark(p.Kafka.Configs[kafkaimport.Config])
 }

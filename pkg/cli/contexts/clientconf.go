@@ -29,6 +29,15 @@ func ReadClientConf(path string) (Context, error) {
 	return c, nil
 }
 
+// ReadProperties reads any file of Java's properties. The names are in lower case.
+func ReadProperties(path string) (map[string]string, error) {
+	text, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return parseSettings(text)
+}
+
 // settings are those of a file by their names in lower case.
 type settings map[string]string
 

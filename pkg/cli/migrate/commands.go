@@ -33,9 +33,9 @@ type move struct {
 func Command(s *session.Session) *cobra.Command {
 	m := &move{Session: s, pause: 2 * time.Second, patience: 2 * time.Minute}
 	plan := m.command("plan", "Say what would be copied, and what Geminga lacks; changes nothing", m.plan)
-	plan.Long = "Reads both clusters, and says what would be copied, and what is in use on Pulsar that Geminga lacks.\nIt ends " +
+	plan.Long = "Reads both clusters, and says what would be copied, and what is in use on the old one that Geminga lacks.\nIt ends " +
 		"with code 6 if the move cannot begin."
-	copyAll := m.command("copy", "Copy everything, link the clusters, and wait until the backlog has arrived", m.copy)
+	copyAll := m.command("copy", "Copy everything, and wait until the backlog has arrived", m.copy)
 	copyAll.Flags().BoolVar(&m.follow, "follow", false,
 		"go on copying what appears, and the positions of subscriptions, until the move ends")
 	copyAll.Flags().BoolVar(&m.noWait, "no-wait", false, "end once the clusters are linked")
@@ -49,23 +49,38 @@ func Command(s *session.Session) *cobra.Command {
 		"wait until a `STEP` is safe: consumers, producers or finish")
 	session.CompleteWith(status, "wait-for", "consumers", "producers", "finish")
 	verify := m.command("verify", "Read both sides, and name each message that consumers on Geminga would not get", m.verify)
-	verify.Long = "Reads every topic on Pulsar and on Geminga, and compares the messages and the positions of the subscriptions.\n" +
-		"After an interruption it goes on where it has stopped. It ends with code 6 unless Geminga has everything."
-	finish := m.command("finish", "Verify, take the link down once all clients are on Geminga, and restore Pulsar", m.finish)
-	cancel := m.command("cancel", "Take the link down while all clients are on Pulsar, and restore Pulsar", m.cancel)
+	verify.Long = "Reads every topic on both sides, and compares the messages and the positions of the subscriptions.\n" +
+		"From Pulsar, it goes on after an interruption. It ends with code 6 unless Geminga has everything."
+	finish := m.command("finish", "Verify, and end the move once all clients are on Geminga", m.finish)
+	cancel := m.command("cancel", "End the move while all clients are on the old cluster", m.cancel)
+	switchTopics := &cobra.Command{
+		Use: "switch [TOPIC...]", Short: "From Kafka: copy the last records, and let the topics take producers",
+		Args: cobra.ArbitraryArgs, ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	s.Destructive(switchTopics).Flags().BoolVar(&m.force, "force", false, "also while groups have members on Kafka")
 	for _, cmd := range []*cobra.Command{finish, cancel} {
 		s.Destructive(cmd).Flags().BoolVar(&m.force, "force", false, "also while clients are connected, or messages are under way")
 	}
-	for _, cmd := range []*cobra.Command{copyAll, status, finish} {
+	for _, cmd := range []*cobra.Command{copyAll, status, switchTopics, finish} {
 		cmd.Flags().BoolVar(&m.acceptGaps, "accept-gaps", false, "count the move as safe although Geminga may lack messages")
 	}
-	group := session.Group("migrate", "Move from a running Pulsar, with messages and subscriptions",
-		plan, copyAll, status, verify, finish, cancel)
-	group.Long = "Moves tenants or namespaces, or all of them, from a running Pulsar to this cluster while their clients run.\n" +
-		"Each command can be interrupted and repeated, and needs a superuser on both sides."
-	group.Example = "  geminga migrate plan --from http://pulsar:8080\n  geminga migrate copy --from http://pulsar:8080 acme/shop"
+	k := &kafkaMove{move: m}
+	for cmd, run := range map[*cobra.Command]func(context.Context) error{
+		plan: k.plan, copyAll: k.copy, status: k.status, verify: k.verify, switchTopics: k.switchTopics, finish: k.finish,
+		cancel: k.cancel,
+	} {
+		k.serve(cmd, run)
+	}
+	group := session.Group("migrate", "Move from a running Pulsar or Kafka, with messages and consumers' positions",
+		plan, copyAll, status, verify, switchTopics, finish, cancel)
+	group.Long = "Moves a running Pulsar or Kafka to this cluster while its clients run. The arguments choose Pulsar's tenants and\n" +
+		"namespaces, or patterns of Kafka's topics. Each command can be interrupted and repeated, and needs a superuser."
+	group.Example = "  geminga migrate plan --from http://pulsar:8080\n  geminga migrate copy --from http://pulsar:8080 acme/shop\n" +
+		"  geminga migrate copy --from client.properties --to kafka://geminga:9092 'orders.*'"
 	f := group.PersistentFlags()
-	f.StringVar(&m.from, "from", "", "the Pulsar `CLUSTER`: the URL of its admin REST, a client.conf, or a context")
+	f.StringVar(&m.from, "from", "",
+		"the `CLUSTER` to leave: Pulsar's admin URL, client.conf or context; kafka://HOST:PORT or a client.properties")
+	k.addFlags(f)
 	f.Var(session.Duration(&m.pause), "pause", "the `DURATION` between two looks, and that a change takes to reach all brokers")
 	f.Var(session.Duration(&m.patience), "patience", "stop waiting after this `DURATION` without progress")
 	return group
@@ -74,7 +89,8 @@ func Command(s *session.Session) *cobra.Command {
 func (m *move) command(name, short string, run func(context.Context) error) *cobra.Command {
 	return m.AdminCommand(name+" [TENANT|NAMESPACE...]", short, func(ctx context.Context, c session.Call) error {
 		if m.from == "" {
-			return session.Fail(session.Usage, errors.New("--from is missing"), "It names Pulsar, as in --from http://pulsar:8080.")
+			return session.Fail(session.Usage, errors.New("--from is missing"),
+				"It names the old cluster, as in --from http://pulsar:8080 or --from kafka://kafka:9092.")
 		}
 		o, err := m.options(c)
 		if err != nil {

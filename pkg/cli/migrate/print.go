@@ -75,7 +75,16 @@ func printStatus(out *terminal.Stream, status migration.Status) {
 	out.Fields("Switch consumers", consumers, "Switch producers", producers, "Finish", finish)
 }
 
-// printReport names each subject of a gap in a line of its own.
+// printGaps names each subject in a line of its own.
+func printGaps(out *terminal.Stream, gaps migration.Findings) {
+	for _, gap := range gaps {
+		out.Line("\n%s: %s", gap.Level, terminal.Escape(gap.Text, ""))
+		for _, subject := range gap.Subjects {
+			out.Line("  %s", terminal.Escape(subject, ""))
+		}
+	}
+}
+
 func printReport(out *terminal.Stream, r migration.Report, took time.Duration) {
 	var rows [][]string
 	for _, n := range r.Namespaces {
@@ -83,12 +92,7 @@ func printReport(out *terminal.Stream, r migration.Report, took time.Duration) {
 			units.Count(n.Messages), units.RoughSize(n.Bytes)})
 	}
 	out.Table([]string{"NAMESPACE", ">PARTITIONS", ">SUBSCRIPTIONS", ">ENTRIES", ">MESSAGES", ">READ"}, rows)
-	for _, gap := range r.Findings.Of(migration.Gap) {
-		out.Line("\n%s: %s", gap.Level, terminal.Escape(gap.Text, ""))
-		for _, subject := range gap.Subjects {
-			out.Line("  %s", terminal.Escape(subject, ""))
-		}
-	}
+	printGaps(out, r.Findings.Of(migration.Gap))
 	printFindings(out, r.Findings.Of(migration.Waiting, migration.Note))
 	out.Line("")
 	if r.Total.Resumed > 0 {

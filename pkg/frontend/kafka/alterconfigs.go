@@ -25,11 +25,13 @@ func handleAlterConfigs(ctx context.Context, c *conn, req *kmsg.AlterConfigsRequ
 	}
 	errs := administer(ctx, req.Resources, resourceOf, func(ctx context.Context, i int) error {
 		return c.alterConfigs(ctx, resourceOf(req.Resources[i]), req.ValidateOnly, func(configs topicconfig.Configs) error {
-			clear(configs)
+			configs.Reset()
+			named := map[string]bool{}
 			for _, config := range req.Resources[i].Configs {
-				if _, twice := configs[config.Name]; twice {
+				if named[config.Name] {
 					return fmt.Errorf("%s: %w", config.Name, errNamedTwice)
 				}
+				named[config.Name] = true
 				if err := configs.Change(kmsg.IncrementalAlterConfigOpSet, config.Name, config.Value); err != nil {
 					return err
 				}

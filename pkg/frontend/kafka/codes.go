@@ -82,6 +82,8 @@ var codeTable = []struct {
 	{refusal.NotOwnTransaction, codeTransactionalIDDenied},
 	{refusal.TooManyTransactions, codePolicyViolation},
 	{topic.ErrQuotaHolds, codeStorageError}, // clients keep their messages, and try again
+	{topic.ErrImporting, codeStorageError},
+	{topic.ErrOwnMessages, codePolicyViolation},
 	{errOnlyCompacted, codePolicyViolation},
 	{topic.ErrQuotaRefuses, codePolicyViolation},
 	{refusal.ErrTerminated, codePolicyViolation},

@@ -158,7 +158,7 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 		if p.offset < end {
 			p.pause = p.reader.pause()
 		}
-		if end <= p.offset && p.offset <= tail.End || full || p.pause > 0 {
+		if p.mustWait(tail) || full || p.pause > 0 {
 			p.stable, p.end, f.full = tail.Stable, tail.End, f.full || full
 			if p.start < 0 {
 				p.start, p.err = p.reader.start(ctx)
@@ -170,6 +170,11 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 		}
 	}
 	f.failed = f.failed || p.err != nil
+}
+
+// mustWait reports that the partition has nothing at the offset yet, and that the offset is valid.
+func (p *fetchedPartition) mustWait(tail offsetlog.Tail) bool {
+	return tail.Limit(p.committed) <= p.offset && (p.offset <= tail.End || p.reader.imports())
 }
 
 func (f *fetched) readEntries(p *fetchedPartition, room int) (got offsetlog.Fetched) {

@@ -9,7 +9,7 @@ import (
 // apiKey is a request that clients may send, in the versions from least to most.
 type apiKey struct {
 	least, most int16
-	handle      func(context.Context, *conn, kmsg.Request) kmsg.Response // nil for Produce, which runs on the loop
+	handle      func(context.Context, *conn, kmsg.Request) kmsg.Response // a client's Produce runs on the loop instead
 	served      bool
 	beforeLogin bool
 }
@@ -29,7 +29,7 @@ func (k apiKey) alsoBeforeLogin() apiKey {
 // keyTable has the requests by their keys. The newest versions name topics by their ids.
 func keyTable() []apiKey {
 	return []apiKey{
-		kmsg.Produce:              {least: 0, most: 13, served: true},
+		kmsg.Produce:              serve(0, 13, handleImport),
 		kmsg.Fetch:                serve(4, 18, handleFetch),
 		kmsg.ListOffsets:          serve(1, 7, handleListOffsets),
 		kmsg.Metadata:             serve(0, 13, handleMetadata),

@@ -32,6 +32,8 @@ type nodeRecord struct {
 	Listeners   map[string]string `json:"listeners"`   // host:port by name
 	// Numbers says that it can open a topic whose older messages have been given offsets. A build that cannot drops the field.
 	Numbers bool `json:"numbers,omitempty"`
+	// Imports says the same of a topic that has been copied from a Kafka.
+	Imports bool `json:"imports,omitempty"`
 }
 
 // node is a broker as the clients of one listener see it.
@@ -88,6 +90,7 @@ func (n *nodes) store(ctx context.Context) error {
 		r.ID = int32(out.Versions[0])
 	}
 	r.Incarnation, r.Listeners, r.Numbers = n.core.Options.Incarnation, n.own, true
+	r.Imports = true
 	if err := meta.Put(ctx, key, item.Version, r, metastore.ErrConflict); err != nil {
 		return err
 	}
@@ -157,10 +160,14 @@ func (n *nodes) awaitAllListen(ctx context.Context) bool {
 }
 
 // allNumber is allListen for brokers that can also open a topic whose older messages have been given offsets.
-func (n *nodes) allNumber() bool {
+func (n *nodes) allNumber() bool { return n.all(func(r nodeRecord) bool { return r.Numbers }) }
+
+func (n *nodes) allImport() bool { return n.all(func(r nodeRecord) bool { return r.Imports }) }
+
+func (n *nodes) all(can func(nodeRecord) bool) bool {
 	older := func(m ownership.Member) bool {
 		r, ok := n.recordOf(m)
-		return !ok || !r.Numbers
+		return !ok || !can(r)
 	}
 	return n.core.Owners.Settled() && !slices.ContainsFunc(n.core.Owners.Live(), older)
 }

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"errors"
 	"sync"
 
 	"geminga/pkg/broker/ingress"
@@ -109,7 +110,7 @@ func (c *conn) addSender(s *sender) {
 
 func (c *conn) refused(key partitionKey, err error) {
 	c.produce.failed[key] = err
-	if !retriable(codeOf(err)) {
+	if !retriable(codeOf(err)) || errors.Is(err, topic.ErrImporting) {
 		c.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", c.clientID, "topic",
 			c.front.describeForLog(key.topic), "reason", err)
 	}

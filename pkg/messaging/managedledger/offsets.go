@@ -44,6 +44,26 @@ func (m *ManagedLedger) SetStart(offset int64, in ledger.ID, done func()) {
 	})
 }
 
+// HasImports reports whether UseImports has succeeded, under any owner.
+func (m *ManagedLedger) HasImports() bool { return m.list.info.Offsets.Imported }
+
+// UseImports makes the builds that know no imported entries refuse the list, and raises Offsets.Start. UseOffsets must have
+// succeeded, and done is as there.
+func (m *ManagedLedger) UseImports(start int64, done func()) {
+	m.assertCurrent()
+	m.list.change(func(info *ledgerlist.Info) {
+		info.Format = max(info.Format, ledgerlist.FormatImports)
+		info.Offsets.InUse, info.Offsets.Imported = true, true
+		info.Offsets.Start = max(info.Offsets.Start, start)
+	}, done)
+}
+
+// ConfirmOwner stores the list, which fails if the log has a later owner. done is as in UseOffsets.
+func (m *ManagedLedger) ConfirmOwner(done func()) {
+	m.assertCurrent()
+	m.list.change(func(*ledgerlist.Info) {}, done)
+}
+
 // SetTombstoneRetention overrides the time that is given to Compaction.TombstonesNeeded, unless it is 0.
 func (m *ManagedLedger) SetTombstoneRetention(keep time.Duration) { m.opts.TombstoneRetention = keep }
 

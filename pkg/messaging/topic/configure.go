@@ -19,6 +19,9 @@ func (t *Topic) Configure(o Options) {
 		return
 	}
 	t.opts = &next
+	if next.ImportsFrom != "" {
+		t.producers.closeAllAfterReceipts()
+	}
 	t.compaction.configure(t.opts)
 	t.offload.Configure(next.Offload)
 	if t.managed != nil {
@@ -55,6 +58,7 @@ func (o *Options) with(n *Options) Options {
 	next.KafkaCompaction = n.KafkaCompaction
 	next.KafkaOnlyDeletes = n.KafkaOnlyDeletes
 	next.Segment = n.Segment
+	next.ImportsFrom = n.ImportsFrom
 	next.Offload = n.Offload
 	return next
 }

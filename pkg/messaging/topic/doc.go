@@ -27,7 +27,7 @@
 //   - Each message gets one receipt, in its producer's order. A receipt without an error means that it is stored.
 //   - No message expires before its TTL, even if publish times are out of order.
 //   - A non-persistent topic stores nothing and promises only order (nonPersistentLog).
-//   - Kafka's offsets are dense when they are given out, and never change.
+//   - Kafka's offsets are dense when they are given out, and never change. Imported records keep theirs (imports.go).
 //   - Nothing from the first message of an open transaction on is read, compacted or trimmed. A transaction takes no message
 //     after its end.
 //   - Closing or losing a topic closes its producers and consumers, never their connections.

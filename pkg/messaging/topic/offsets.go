@@ -88,7 +88,6 @@ func (o *offsetTracker) stored(ops []managedledger.Op, first ledger.Position, tx
 	for i := range ops {
 		if op := &ops[i]; !op.Barrier {
 			last, o.tail.Last = op.Payload.Data, first
-			o.tail.End += int64(op.Messages)
 			o.note(last)
 			if op.Chunk {
 				o.chunked.Stored(last, first)
@@ -99,7 +98,8 @@ func (o *offsetTracker) stored(ops []managedledger.Op, first ledger.Position, tx
 	if last == nil {
 		return
 	}
-	o.tail.LatestTime = int64(entryformat.BrokerEntryOf(last).LatestTime)
+	numbers := entryformat.BrokerEntryOf(last)
+	o.tail.End, o.tail.LatestTime = int64(numbers.Index)+1, int64(numbers.LatestTime)
 	o.advance(txns)
 	if !o.saving &&
 		(o.entries >= checkpointEntries || o.bytes >= checkpointBytes || o.producers.Len() > 2*idempotence.MaxProducers) &&

@@ -49,6 +49,8 @@ type Options struct {
 	Offload          offload.Rules
 	// Segment has Kafka's segment.bytes and segment.ms.
 	Segment managedledger.Segment
+	// ImportsFrom names the source that Import takes stretches from. While it is set, nothing else writes to the topic.
+	ImportsFrom string
 }
 
 // EnsureDefaults fills in what is not set.

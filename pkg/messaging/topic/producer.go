@@ -94,6 +94,9 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 			return nil, err
 		}
 	}
+	if t.opts.ImportsFrom != "" {
+		return nil, fmt.Errorf("%s: %w", t.fullName, ErrImporting)
+	}
 	if t.log.Terminated() {
 		return nil, fmt.Errorf("%s: %w", t.fullName, refusal.ErrTerminated)
 	}

@@ -231,6 +231,11 @@ func (t *Topic) EndTransaction(e txn.End, done func(error)) {
 		return
 	}
 	x.participant.Ended(e)
+	if t.opts.ImportsFrom != "" && !x.buffer.MayWrite(e.ID) { // a marker would take the offset of one of the source's records
+		answer := t.untilClosed(done)
+		t.managed.ConfirmOwner(func() { answer(nil) })
+		return
+	}
 	stamp, control := x.buffer.End(e)
 	x.markerReceipts.waiting.Push(done)
 	t.publisher.addMarker(x.markers, t.publisher.brokerEntry.marker(e, stamp, control, time.Now().UnixMilli()))

@@ -46,10 +46,13 @@ type Aborted struct {
 	forgotten ledger.ID // up to this ledger, bits may be missing
 }
 
-// Judge returns the verdict on the entry at a position.
+// Judge returns the verdict on the entry at a position. a may be nil for the stamps of AbortedStamp and MarkerStamp.
 func (a *Aborted) Judge(stamp []byte, at ledger.Position) Verdict {
 	r := reader{b: stamp}
 	kind, serial := r.byte(), r.number()
+	if kind == kindAbortedMessage {
+		return IsAborted
+	}
 	if kind != kindMessage && kind != kindFirst {
 		return Marker
 	}

@@ -172,6 +172,7 @@ func (b *Buffer) Stored(stamp []byte, at ledger.Position, offset func() int64) (
 			b.unpaged[b.aborted.add(serial, at.Ledger)] = struct{}{}
 			return EndedByAbort, r.err()
 		}
+	case kindAbortedMessage:
 	default:
 		r.bad = true
 	}

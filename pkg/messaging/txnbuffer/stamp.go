@@ -21,13 +21,27 @@ const (
 	kindFirst
 	kindCommit
 	kindAbort
+	kindAbortedMessage // it was aborted in the cluster that it is copied from; its serial is 0
 )
+
+// AbortedStamp returns the stamp of an entry that is known to be aborted when it is stored. It needs no Buffer.
+func AbortedStamp() []byte { return []byte{kindAbortedMessage, 0} }
+
+// MarkerStamp returns the stamp of a marker that ends none of a Buffer's transactions.
+func MarkerStamp(commit bool) []byte {
+	if commit {
+		return []byte{kindCommit, 0}
+	}
+	return []byte{kindAbort, 0}
+}
 
 // MaxMessageStamp is the most that Buffer.Write appends.
 const MaxMessageStamp = 2 + 5*binary.MaxVarintLen64
 
 // IsMarker reports that a stamp, which may be nil, is that of a marker.
-func IsMarker(stamp []byte) bool { return len(stamp) > 0 && stamp[0] >= kindCommit }
+func IsMarker(stamp []byte) bool {
+	return len(stamp) > 0 && (stamp[0] == kindCommit || stamp[0] == kindAbort)
+}
 
 // IsAbortMarker reports that a stamp is that of an abort marker.
 func IsAbortMarker(stamp []byte) bool { return len(stamp) > 0 && stamp[0] == kindAbort }

@@ -45,11 +45,11 @@ func (j *Job) Cancel(ctx context.Context, force bool) (e Ending, err error) {
 func obstaclesToCancel(s *survey) (found Findings) {
 	for _, p := range partitionsOf(s.namespaces...) {
 		if p.to.clients() != (Clients{}) {
-			found.add(Waiting, "Clients are connected to Geminga.", p.topic.String())
+			found.Add(Waiting, "Clients are connected to Geminga.", p.topic.String())
 		}
 		if !p.to.linked && p.to.internal.Entries > 0 && p.topic.namespace.state != copying {
 			const text = "Geminga does not replicate to Pulsar, which lacks what has been published there since that ended."
-			found.add(Waiting, text, p.topic.String())
+			found.Add(Waiting, text, p.topic.String())
 		}
 	}
 	return found

@@ -38,7 +38,8 @@ func (f Finding) String() string {
 // Findings are in the order of their levels.
 type Findings []Finding
 
-func (all *Findings) add(level Level, text string, subjects ...string) {
+// Add joins findings of the same text.
+func (all *Findings) Add(level Level, text string, subjects ...string) {
 	i := slices.IndexFunc(*all, func(f Finding) bool { return f.Text == text })
 	if i < 0 {
 		order := []Level{Blocker, Gap, Waiting, Note}

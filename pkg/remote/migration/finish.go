@@ -101,10 +101,10 @@ func obstaclesToFinish(s *survey, names clusterNames, acceptGaps bool) Findings 
 	for _, p := range partitionsOf(s.namespaces...) {
 		clients := p.from.clients()
 		if clients.Producers > 0 {
-			found.add(Waiting, "Producers are connected to Pulsar.", p.topic.String())
+			found.Add(Waiting, "Producers are connected to Pulsar.", p.topic.String())
 		}
 		if clients.Consumers > 0 {
-			found.add(Waiting, "Consumers are connected to Pulsar.", p.topic.String())
+			found.Add(Waiting, "Consumers are connected to Pulsar.", p.topic.String())
 		}
 	}
 	return found

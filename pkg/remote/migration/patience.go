@@ -125,9 +125,9 @@ func (p *patience) findings() (found Findings) {
 			}
 		}
 		if detail == "" {
-			found.add(Waiting, reason, f.subject)
+			found.Add(Waiting, reason, f.subject)
 		} else {
-			found.add(Waiting, reason, f.subject+": "+detail)
+			found.Add(Waiting, reason, f.subject+": "+detail)
 		}
 	}
 	return found

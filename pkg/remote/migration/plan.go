@@ -120,10 +120,10 @@ func (j *Job) planRegistration(ctx context.Context, c *cluster, flag string, fou
 	case err != nil:
 		return "", err
 	case r.exists && !r.ours:
-		found.add(Note, fmt.Sprintf("%s knows a cluster %q already. That record is used as it is, and stays.", c.side, to.name))
+		found.Add(Note, fmt.Sprintf("%s knows a cluster %q already. That record is used as it is, and stays.", c.side, to.name))
 	case r.address() == "":
 		const text = "Say with %s at which addresses, and with which credentials, %s's brokers reach %s."
-		found.add(Blocker, fmt.Sprintf(text, flag, c.side, to.side))
+		found.Add(Blocker, fmt.Sprintf(text, flag, c.side, to.side))
 	}
 	return r.address(), nil
 }
@@ -149,7 +149,7 @@ func (j *Job) findServices(ctx context.Context, ns *namespace, found *Findings) 
 			if !strings.Contains(name, "/") {
 				name = ns.String() + "/" + name
 			}
-			found.add(s.level, s.text, name)
+			found.Add(s.level, s.text, name)
 		}
 	}
 	return nil

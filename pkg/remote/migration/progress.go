@@ -87,7 +87,7 @@ func statusOf(s *survey, names clusterNames, acceptGaps bool) Status {
 			progress.State = "not copied"
 		}
 		if ns.state != linked {
-			found.add(Waiting, notLinked(ns.state), ns.String())
+			found.Add(Waiting, notLinked(ns.state), ns.String())
 			status.delays = append(status.delays, delay{subject: ns.String(), reason: notLinked(ns.state)})
 		}
 		for _, p := range partitionsOf(ns) {
@@ -102,7 +102,7 @@ func statusOf(s *survey, names clusterNames, acceptGaps bool) Status {
 		status.Total.add(progress)
 		status.Namespaces = append(status.Namespaces, progress)
 		for _, f := range found {
-			status.Findings.add(f.Level, f.Text, f.Subjects...)
+			status.Findings.Add(f.Level, f.Text, f.Subjects...)
 		}
 	}
 	status.Total.judge(acceptGaps)
@@ -143,17 +143,17 @@ func (p *partition) progress(names clusterNames, found *Findings) Progress {
 	subject, persistent := p.topic.String(), p.name.IsPersistent()
 	if p.to.exists && persistent && (!p.to.linked || p.to.replicator.stuck()) {
 		progress.Returns = false
-		found.add(Note, strings.TrimSpace("What is published on Geminga does not reach Pulsar. "+p.to.replicator.WhyIdle), subject)
+		found.Add(Note, strings.TrimSpace("What is published on Geminga does not reach Pulsar. "+p.to.replicator.WhyIdle), subject)
 	}
 	if slices.ContainsFunc(p.to.Publishers, isReplicator) {
-		found.add(Note, "Pulsar's replicator counts as an ordinary producer on Geminga, so messages may be stored twice. "+
+		found.Add(Note, "Pulsar's replicator counts as an ordinary producer on Geminga, so messages may be stored twice. "+
 			"Give the link a superuser's role, or one of replicatorRoles.", subject)
 	}
 	switch why := p.awaits(); {
 	case why == onTheirWay && len(p.heldBy) > 0:
 		p.reportTransactions(Waiting, found)
 	case why != "":
-		found.add(Waiting, why, subject)
+		found.Add(Waiting, why, subject)
 	default:
 		progress.Arrived = p.compared == nil || !p.compared.heldBack
 	}
@@ -236,7 +236,7 @@ func (p *partition) reportThirdClusters(names clusterNames, found *Findings) {
 	for _, other := range others {
 		if _, direct := p.to.Replication[other]; other != names.pulsar && other != names.geminga && !direct {
 			const text = "The cluster %s stays in the list, and Pulsar does not pass its messages on. Make it replicate to Geminga too."
-			found.add(Gap, fmt.Sprintf(text, other), t.String())
+			found.Add(Gap, fmt.Sprintf(text, other), t.String())
 		}
 	}
 }
@@ -247,17 +247,17 @@ const OpenTransaction = "A transaction is open on Pulsar, which sends nothing be
 
 func (p *partition) reportTransactions(level Level, found *Findings) {
 	for _, transaction := range p.heldBy {
-		found.add(level, OpenTransaction, p.name.String()+": "+transaction)
+		found.Add(level, OpenTransaction, p.name.String()+": "+transaction)
 	}
 }
 
 func (p *partition) reportKeys(found *Findings) {
 	switch subject := p.topic.String(); {
 	case errors.Is(p.lacksKeys, errLacksKeys):
-		found.add(Gap, "Geminga lacks keys that only compaction has kept on Pulsar, and they cannot be put before the newer messages. "+
+		found.Add(Gap, "Geminga lacks keys that only compaction has kept on Pulsar, and they cannot be put before the newer messages. "+
 			"Publish their values again; or cancel the move, delete the topic on Geminga, and copy again.", subject)
 	case p.lacksKeys != nil:
-		found.add(Gap, "It is not known whether Geminga has the keys that only compaction has kept: "+p.lacksKeys.Error()+".", subject)
+		found.Add(Gap, "It is not known whether Geminga has the keys that only compaction has kept: "+p.lacksKeys.Error()+".", subject)
 	}
 }
 
@@ -267,11 +267,11 @@ func (p *partition) reportComparison(found *Findings) {
 	case c == nil:
 		return
 	case c.refused:
-		found.add(Note, "A policy refuses a reader, so the two sides are not compared yet. Run verify.", p.topic.String())
+		found.Add(Note, "A policy refuses a reader, so the two sides are not compared yet. Run verify.", p.topic.String())
 	case c.err != nil:
-		found.add(Gap, "The two sides cannot be compared: "+c.err.Error()+".", p.topic.String())
+		found.Add(Gap, "The two sides cannot be compared: "+c.err.Error()+".", p.topic.String())
 	case c.heldBack:
-		found.add(Waiting, heldBackOnGeminga, p.topic.String())
+		found.Add(Waiting, heldBackOnGeminga, p.topic.String())
 		return
 	}
 	for _, problem := range c.Problems {
@@ -280,7 +280,7 @@ func (p *partition) reportComparison(found *Findings) {
 			text = "A subscription on Geminga is past messages that wait on Pulsar, and its broker has not noted why. " +
 				"Upgrade all brokers, and run copy."
 		}
-		found.add(level, text, describe(p.name, problem))
+		found.Add(level, text, describe(p.name, problem))
 	}
 }
 

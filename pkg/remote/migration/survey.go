@@ -35,7 +35,7 @@ func (j *Job) survey(ctx context.Context, which selection) (*survey, error) {
 	for _, text := range names {
 		state := j.journal.state(text)
 		if name, err := naming.ParseNamespaceName(text); err != nil || name.Cluster != "" {
-			s.findings.add(Note, "A namespace with a cluster in its name is left out.", text)
+			s.findings.Add(Note, "A namespace with a cluster in its name is left out.", text)
 		} else if which.wanted(text, state) {
 			s.namespaces = append(s.namespaces, &namespace{name: name, state: state, lenient: which.lenient})
 		}
@@ -46,7 +46,7 @@ func (j *Job) survey(ctx context.Context, which selection) (*survey, error) {
 	s.namespaces = slices.DeleteFunc(s.namespaces, func(ns *namespace) bool {
 		elsewhere := !slices.Contains(ns.Clusters, j.pulsar.name)
 		if elsewhere {
-			s.findings.add(Note, "A namespace whose replication clusters lack "+j.pulsar.name+" is left out.", ns.String())
+			s.findings.Add(Note, "A namespace whose replication clusters lack "+j.pulsar.name+" is left out.", ns.String())
 		}
 		return elsewhere
 	})

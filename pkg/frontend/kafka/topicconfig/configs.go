@@ -2,11 +2,14 @@ package topicconfig
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"geminga/pkg/messaging/kafkaimport"
 )
 
 // Configs are the values that a topic sets, by their names.
@@ -43,6 +46,11 @@ func (c Configs) Change(op kmsg.IncrementalAlterConfigOp, name string, value *st
 		c[name] = next
 	}
 	return err
+}
+
+// Reset deletes all configs but the mark of a move, which a tool that sets a topic's configs knows nothing of.
+func (c Configs) Reset() {
+	maps.DeleteFunc(c, func(name, _ string) bool { return name != kafkaimport.Config })
 }
 
 // value returns the default for a config that is not set.

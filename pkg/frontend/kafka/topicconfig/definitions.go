@@ -3,13 +3,15 @@ package topicconfig
 import (
 	"errors"
 	"fmt"
-	"geminga/pkg/messaging/policy"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/messaging/policy"
 )
 
 // ErrInvalid is about an unknown name, or a value that a config cannot have.
@@ -48,7 +50,7 @@ type definition struct {
 	least, most int64    // of a number
 	choices     []string // of a string, or of the items of a list; nil: any
 	ofBroker    string   // the broker's config that holds the default
-	retired     bool     // Kafka 4 has dropped it. Older clients set it, so it is taken, and shown where it is set
+	retired     bool     // Kafka 4 does not have it, so it is shown only where it is set
 }
 
 func long(name, fallback string, least int64, ofBroker string) definition {
@@ -84,6 +86,7 @@ var definitionTable = []definition{
 	long("flush.messages", never, 1, ""),
 	long("flush.ms", never, 0, ""),
 	{name: "follower.replication.throttled.replicas", kind: kmsg.ConfigTypeList},
+	{name: kafkaimport.Config, kind: kmsg.ConfigTypeString, retired: true},
 	integer("index.interval.bytes", "4096", 0, math.MaxInt32, ""),
 	{name: "leader.replication.throttled.replicas", kind: kmsg.ConfigTypeList},
 	long(policy.ConfigLocalRetentionBytes, "-2", -2, ""),
@@ -134,6 +137,9 @@ func (d *definition) parse(value string) (string, error) {
 	case kind == kmsg.ConfigTypeDouble:
 		n, err := strconv.ParseFloat(value, 64)
 		ok, want = err == nil && float64(d.least) <= n && n <= float64(d.most), fmt.Sprintf("a number from %d to %d", d.least, d.most)
+	case d.name == kafkaimport.Config:
+		_, ok = kafkaimport.ParseMark(value)
+		want = "left to geminga migrate"
 	case kind == kmsg.ConfigTypeBoolean:
 		value = strings.ToLower(value)
 		ok, want = value == "true" || value == "false", "true or false"

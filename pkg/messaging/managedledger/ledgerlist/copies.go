@@ -53,7 +53,7 @@ func (i *Info) Find(id ledger.ID) *Ledger {
 // UseStores makes the builds that know no object stores refuse the list.
 func (i *Info) UseStores() {
 	i.Offsets.InUse = i.OffsetsInUse()
-	i.Format = FormatStores
+	i.Format = max(i.Format, FormatStores)
 }
 
 // Restored marks a list that has come from a backup.

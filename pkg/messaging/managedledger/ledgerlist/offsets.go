@@ -13,6 +13,10 @@ const FormatOffsets = "2"
 // FormatNumbered is Info.Format once entries from before the log had offsets are given some. Builds without it would hide them.
 const FormatNumbered = "4"
 
+// FormatImports is Info.Format once the log is the copy of a Kafka partition. Builds without it would let producers write into the
+// copy, and misread its aborted records.
+const FormatImports = "6"
+
 // Offsets is the part of the list for a log whose messages have Kafka's offsets. The offsets themselves are in the entries.
 type Offsets struct {
 	FirstLedger ledger.ID `json:"firstLedger"` // the entries of earlier ledgers carry none; 0: the log has no offsets
@@ -20,7 +24,8 @@ type Offsets struct {
 	Start       int64      `json:"start,omitempty"`
 	StartLedger ledger.ID  `json:"startLedger,omitempty"`
 	Checkpoint  Checkpoint `json:"checkpoint,omitzero"`
-	InUse       bool       `json:"inUse,omitempty"` // says what formatOffsets does, in a list of a later format
+	InUse       bool       `json:"inUse,omitempty"`    // says what formatOffsets does, in a list of a later format
+	Imported    bool       `json:"imported,omitempty"` // see FormatImports
 	// Compactions are marks: the time at which the log up to each had been compacted.
 	Compactions []byte `json:"compactions,omitempty"`
 

@@ -53,7 +53,7 @@ func (i *Info) Store(topicKey string, before *Info) (value []byte, pages []metad
 		pages = append(pages, metadata.Delete(metadata.LedgerPageKey(topicKey, i.Pages[0])))
 		i.Pages = i.Pages[1:]
 	}
-	for i.Format == FormatStores && i.Unpaged() >= pageAfter && i.Ledgers[i.paged()+pageLedgers-1].Closed {
+	for i.Format >= FormatStores && i.Unpaged() >= pageAfter && i.Ledgers[i.paged()+pageLedgers-1].Closed {
 		i.Pages = append(slices.Clip(i.Pages), i.Ledgers[i.paged()+pageLedgers-1].ID)
 	}
 	for n, last := range i.Pages {

@@ -1,0 +1,7 @@
+// Package kafkaclient reaches a Kafka, or the Kafka listener of a Geminga, for geminga migrate. It reads the client.properties of
+// Kafka's tools (properties.go, sasl.go), and has the requests about logs (logs.go), topics (topics.go), groups (groups.go), and
+// ACLs, quotas and users (access.go).
+//
+// franz-go keeps the connections and logs in. Its consumer and producer are not used, since batches must stay as they are stored.
+// A call does not wait for a cluster to recover: Passes tells its caller whether to try again.
+package kafkaclient
