@@ -17,7 +17,10 @@ func TestSettingsArrive(t *testing.T) {
 		"tlsCertificatePath", "tlsKeyStore",
 		"tlsTrustStore", "tlsCertFilesRefreshDurationSeconds", "tlsClientAuthentication", "tlsProviderFactoryClass",
 		"adaptiveProcessorsEnabled",
+		"shutdownQuorumWaitSeconds", "lostDirectoryReplacementEnabled", "firstStartWitnesses", "kubernetesPodName",
 	}
+	t.Setenv("GEMINGA_advertisedAddress", "127.0.0.8")
+	t.Setenv("GEMINGA_shutdownQuorumWaitSeconds", "60")
 	t.Setenv("GEMINGA_clusterSecretsDirectory", "secrets") // one file alone is refused
 	before, set, _, _, err := parseConfig("test", nil)
 	if err != nil {
@@ -30,6 +33,8 @@ func TestSettingsArrive(t *testing.T) {
 			value = "127.0.0.9"
 		case "clusterSecurityPhase":
 			value = "send"
+		case "kubernetesPodName":
+			value = "bookie-1"
 		case "logFormat":
 			value = "json"
 		}

@@ -33,6 +33,7 @@ type config struct {
 	groupWait              time.Duration
 	scrub                  int
 	first                  firstStartFlags
+	lifecycle              lifecycleConfig
 	space                  spaceConfig
 	groups, replicas       int
 	placement              placementConfig
@@ -94,6 +95,7 @@ func (c *config) register() *settings.Set {
 	s.DurationOrNone(&c.refused, "refusedConnectionElectionMillis", 200, time.Millisecond,
 		"a leader whose port has refused connections for so long is taken for dead, without waiting for the timeouts above; 0: never")
 	s.Duration(&c.shutdown, "shutdownTimeoutSeconds", 8, time.Second, "seconds that a clean shutdown may take")
+	c.lifecycle.register(s)
 	s.String(&c.log.Level, "logLevel", "info", "debug, info, warn or error")
 	s.String(&c.log.Format, "logFormat", "text", "text or json")
 	return s
@@ -137,7 +139,7 @@ func (c *config) check() error {
 		}
 	}
 	_, err := daemon.NewLogger(c.log)
-	return errors.Join(append(errs, settings.CheckAdvertised(c.advertised), c.links.check(), err)...)
+	return errors.Join(append(errs, settings.CheckAdvertised(c.advertised), c.links.check(), c.lifecycle.check(c.advertised), err)...)
 }
 
 func configCommand(_ context.Context, args []string) error {

@@ -56,10 +56,13 @@ func (s *server) firstStart(ctx context.Context, data string) error {
 	defer func() { _ = port.Close(ctx) }() // at worst it cuts a probe off
 	s.log.Info("the data directory is not prepared: asking the other bookies whether this is a first start", "data",
 		data, "bookie", f.id)
-	complained := time.Now()
+	complained, replaceAt := time.Now(), ""
+	if s.conf.lifecycle.replaceLost {
+		replaceAt = s.conf.bookieAdvertise()
+	}
 	err = bookie.FirstStart(ctx, bookie.FirstStartOptions{
 		DataDir: data, BookieID: f.id, ClusterID: f.clusterID, Metadata: members, ListenAddress: s.conf.address(s.conf.port),
-		TLS: s.tls,
+		TLS: s.tls, Witnesses: s.conf.lifecycle.witnesses, ReplaceAt: replaceAt,
 		Waiting: func(err error) {
 			reason.Store(err.Error())
 			if time.Since(complained) >= notReadyLogInterval {

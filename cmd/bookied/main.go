@@ -22,6 +22,7 @@ func main() {
 			},
 			{Name: "decommission", Doc: "move all replicas of a bookie to others, and say how far it is", Run: op.decommission},
 			{Name: "read-only", Doc: "make a bookie take no entries in the groups that it leads, or take them again", Run: op.readOnly},
+			{Name: "stop-now", Doc: "end the wait of a bookie that was told to stop while its groups need it", Run: stopNowCommand},
 			{Name: "inspect", Doc: "list groups, ledgers or segments of a stopped bookie's directory", Run: tools.inspect},
 			{Name: "verify", Doc: "check every checksum in a stopped bookie's directory", Run: tools.verify},
 			{Name: "dump", Doc: "print entries of a ledger from a stopped bookie's directory", Run: tools.dump},

@@ -95,7 +95,13 @@ func (o operator) decommission(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	if err := setMode(ctx, c, f.id, func(m *metadata.BookieMode) { m.Decommission = !*cancel }); err != nil {
+	order := func(m *metadata.BookieMode) {
+		m.Decommission, m.UntilRestart = !*cancel, false
+		if *cancel {
+			m.Successor = ""
+		}
+	}
+	if err := setMode(ctx, c, f.id, order); err != nil {
 		return err
 	}
 	if *cancel || !*wait {
@@ -223,15 +229,7 @@ type clusterReader interface {
 
 // survey reads the records of the bookies, their modes and the groups, and asks each bookie for its status.
 func survey(ctx context.Context, c clusterReader) (*placement.Survey, error) {
-	var lists [3][]metadata.Item
-	for i, prefix := range []string{metadata.BookiesPrefix, metadata.BookieModesPrefix, metadata.GroupsPrefix} {
-		var err error
-		lists[i], err = c.ListSync(ctx, prefix)
-		if err != nil {
-			return nil, err
-		}
-	}
-	s, err := placement.NewSurvey(lists[0], lists[1], lists[2])
+	s, err := placement.ReadSurvey(func(prefix string) ([]metadata.Item, error) { return c.ListSync(ctx, prefix) })
 	if err != nil {
 		return nil, err
 	}

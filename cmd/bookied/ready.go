@@ -27,7 +27,7 @@ func (s *server) ready(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.bookie.Decommissioned()
+	return errors.Join(s.bookie.Decommissioned(), s.bookie.Replacing())
 }
 
 // checkEntries returns an error if entries are known to be lost. The others are still served, but an operator has to act.

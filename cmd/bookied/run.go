@@ -64,13 +64,21 @@ func runCommand(ctx context.Context, args []string) error {
 	case err != nil:
 		return daemon.Finish(s.tele, "bookied", err, s.close)
 	}
+	if now, err := datadir.ReadCluster(vfs.Disk{}, data); err == nil && now.BookieID != self.BookieID {
+		s.log.Warn("the directory was lost: starting again under a new id", "lost", self.BookieID, "bookie", now.BookieID)
+		if err := daemon.Finish(s.tele, "bookied", nil, s.close); err != nil {
+			return err
+		}
+		return runCommand(ctx, args) // the telemetry carries the id
+	}
 	if err := s.open(ctx, data); err != nil {
 		return daemon.Finish(s.tele, "bookied", err, s.close)
 	}
-	return daemon.Finish(s.tele, "bookied", s.wait(ctx), s.close)
+	return daemon.Finish(s.tele, "bookied", s.wait(ctx, data), s.close)
 }
 
 func (s *server) open(ctx context.Context, data string) (err error) {
+	_ = endWait(data) // the process of a pod that was deleted by force may still hold the directory
 	options := s.conf.bookieOptions(data)
 	options.Logger, options.MeterProvider, options.Tracer = s.log, s.tele.MeterProvider(), s.tele.Tracer()
 	options.Report = s.report
@@ -88,7 +96,7 @@ func (s *server) open(ctx context.Context, data string) (err error) {
 	}
 	s.log.Info("bookied listens", "bookie", s.bookie.BookieID(), "cluster", s.bookie.ClusterID(),
 		"grpc", s.bookie.Address(), "http", s.http.Addr().String(), "data", data)
-	ctx, s.stopBackground = context.WithCancel(ctx)
+	ctx, s.stopBackground = context.WithCancel(context.WithoutCancel(ctx)) // the bookie may serve on after a signal
 	s.background.Go(func() { s.logReadiness(ctx) })
 	s.background.Go(func() { s.followGossip(ctx) })
 	return nil
@@ -145,12 +153,12 @@ func (s *server) httpOptions() health.Options {
 }
 
 // wait returns nil after a signal, and the reason when the bookie has failed.
-func (s *server) wait(ctx context.Context) error {
+func (s *server) wait(ctx context.Context, data string) error {
 	defer s.conf.processors.Adapt()()
 	select {
 	case <-ctx.Done():
 		s.log.Info("signal received, shutting down")
-		return nil
+		return s.awaitStop(ctx, data)
 	case err := <-s.bookie.Failed():
 		return fmt.Errorf("the bookie has failed and must be started again: %w", err)
 	}

@@ -859,11 +859,14 @@ type StatusResponse struct {
 	BookieId      string                 `protobuf:"bytes,2,opt,name=bookie_id,json=bookieId,proto3" json:"bookie_id,omitempty"`
 	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	Groups        []*GroupStatus         `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
-	Metadata      *GroupStatus           `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"`                          // absent when this bookie is no member of the metadata group
-	ReadOnly      bool                   `protobuf:"varint,6,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`         // the groups that it leads take no entries
-	Leaving       bool                   `protobuf:"varint,7,opt,name=leaving,proto3" json:"leaving,omitempty"`                           // it is being decommissioned
-	Room          uint64                 `protobuf:"varint,8,opt,name=room,proto3" json:"room,omitempty"`                                 // bytes that it can store before it is nearly full; 0 also if that is not known
-	ClusterUuid   string                 `protobuf:"bytes,9,opt,name=cluster_uuid,json=clusterUuid,proto3" json:"cluster_uuid,omitempty"` // empty until the bookie has learned it, and from older builds
+	Metadata      *GroupStatus           `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"`                                  // absent when this bookie is no member of the metadata group
+	ReadOnly      bool                   `protobuf:"varint,6,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`                 // the groups that it leads take no entries
+	Leaving       bool                   `protobuf:"varint,7,opt,name=leaving,proto3" json:"leaving,omitempty"`                                   // it is being decommissioned
+	Room          uint64                 `protobuf:"varint,8,opt,name=room,proto3" json:"room,omitempty"`                                         // bytes that it can store before it is nearly full; 0 also if that is not known
+	ClusterUuid   string                 `protobuf:"bytes,9,opt,name=cluster_uuid,json=clusterUuid,proto3" json:"cluster_uuid,omitempty"`         // empty until the bookie has learned it, and from older builds
+	StopRequested bool                   `protobuf:"varint,20,opt,name=stop_requested,json=stopRequested,proto3" json:"stop_requested,omitempty"` // it was told to stop, and serves until its groups can do without it
+	Stopping      bool                   `protobuf:"varint,21,opt,name=stopping,proto3" json:"stopping,omitempty"`                                // it stops now: no other bookie may count on it for a majority
+	DiskFull      bool                   `protobuf:"varint,22,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`                // it is read-only for want of space
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -959,6 +962,27 @@ func (x *StatusResponse) GetClusterUuid() string {
 		return x.ClusterUuid
 	}
 	return ""
+}
+
+func (x *StatusResponse) GetStopRequested() bool {
+	if x != nil {
+		return x.StopRequested
+	}
+	return false
+}
+
+func (x *StatusResponse) GetStopping() bool {
+	if x != nil {
+		return x.Stopping
+	}
+	return false
+}
+
+func (x *StatusResponse) GetDiskFull() bool {
+	if x != nil {
+		return x.DiskFull
+	}
+	return false
 }
 
 type Item struct {
@@ -3400,7 +3424,7 @@ const file_bookie_proto_rawDesc = "" +
 	"\n" +
 	"unreadable\x18\x11 \x01(\tR\n" +
 	"unreadable\x12\x14\n" +
-	"\x05bytes\x18\x15 \x01(\x04R\x05bytes\"\xc8\x02\n" +
+	"\x05bytes\x18\x15 \x01(\x04R\x05bytes\"\xa8\x03\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3411,7 +3435,10 @@ const file_bookie_proto_rawDesc = "" +
 	"\tread_only\x18\x06 \x01(\bR\breadOnly\x12\x18\n" +
 	"\aleaving\x18\a \x01(\bR\aleaving\x12\x12\n" +
 	"\x04room\x18\b \x01(\x04R\x04room\x12!\n" +
-	"\fcluster_uuid\x18\t \x01(\tR\vclusterUuid\"H\n" +
+	"\fcluster_uuid\x18\t \x01(\tR\vclusterUuid\x12%\n" +
+	"\x0estop_requested\x18\x14 \x01(\bR\rstopRequested\x12\x1a\n" +
+	"\bstopping\x18\x15 \x01(\bR\bstopping\x12\x1b\n" +
+	"\tdisk_full\x18\x16 \x01(\bR\bdiskFull\"H\n" +
 	"\x04Item\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +

@@ -63,6 +63,10 @@ func (k *kafkaSettings) registerGroups(s *settings.Set) {
 func kafkaAddresses(entries *[]listenerEntry) func(string) error {
 	return func(v string) error {
 		*entries = nil
+		v, err := expandVariables(v)
+		if err != nil {
+			return err
+		}
 		for entry := range strings.SplitSeq(v, ",") {
 			name, address, _ := strings.Cut(strings.TrimSpace(entry), "://")
 			name = strings.ToUpper(name)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,7 +42,24 @@ func (c *Config) registerListeners(s *settings.Set) {
 		})
 }
 
-func parseListeners(v string) (entries []listenerEntry, _ error) {
+// expandVariables replaces each $(NAME) with that variable of the environment. So a file that is written in advance can advertise
+// an address that is known only at the start, such as that of a pod's node.
+func expandVariables(v string) (_ string, err error) {
+	v = regexp.MustCompile(`\$\(\w+\)`).ReplaceAllStringFunc(v, func(reference string) string {
+		value := os.Getenv(strings.Trim(reference, "$()"))
+		if value == "" {
+			err = fmt.Errorf("the environment has no value for %s", reference)
+		}
+		return value
+	})
+	return v, err
+}
+
+func parseListeners(v string) (entries []listenerEntry, err error) {
+	v, err = expandVariables(v)
+	if err != nil {
+		return nil, err
+	}
 	for entry := range strings.SplitSeq(v, ",") {
 		name, address, _ := strings.Cut(entry, ":")
 		name = strings.TrimSpace(name)

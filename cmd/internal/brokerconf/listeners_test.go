@@ -63,3 +63,18 @@ func TestInternalListener(t *testing.T) {
 		}
 	}
 }
+
+func TestListenersTakeVariables(t *testing.T) {
+	for _, host := range []string{"192.0.2.7", ""} {
+		t.Setenv("NODE_IP", host)
+		var ofKafka []listenerEntry
+		kafkaErr := kafkaAddresses(&ofKafka)("OUTSIDE://$(NODE_IP):30001")
+		ofPulsar, pulsarErr := parseListeners("outside:pulsar://$(NODE_IP):30001")
+		if (kafkaErr != nil) != (host == "") || (pulsarErr != nil) != (host == "") {
+			t.Fatalf("with %q: %v, %v", host, kafkaErr, pulsarErr)
+		}
+		if host != "" && (ofKafka[0].Url.Hostname() != host || ofPulsar[0].Url.Hostname() != host) {
+			t.Errorf("got %v and %v", ofKafka, ofPulsar)
+		}
+	}
+}

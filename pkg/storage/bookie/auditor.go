@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"geminga/pkg/storage/bookie/metagroup"
@@ -17,7 +16,6 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/lifetime"
-	"geminga/rpc/bookiepb"
 )
 
 // auditor runs on the metadata leader, and is named after BookKeeper's. It probes the bookies, and writes the records that create
@@ -198,7 +196,8 @@ func (a *auditor) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo) []
 		}
 		h.Silent = a.census.Silent[info.ID] >= silentProbes*a.Opts.ProbeInterval
 		h.Suspect = !h.Silent && a.census.Answers[info.ID] == nil
-		h.Dead = a.Opts.ReplaceAfter > 0 && a.census.Silent[info.ID] >= a.Opts.ReplaceAfter
+		lost := mode.Successor != "" && h.Silent // no use waiting for it, as a group that is changing would
+		h.Dead = lost || a.Opts.ReplaceAfter > 0 && a.census.Silent[info.ID] >= a.Opts.ReplaceAfter
 		out = append(out, h)
 	}
 	return out
@@ -207,21 +206,10 @@ func (a *auditor) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo) []
 // silentProbes is the number of missed probes after which a bookie counts as silent.
 const silentProbes = 3
 
-func (a *auditor) probe(ctx context.Context, bookies []metadata.BookieInfo) map[string]*bookiepb.StatusResponse {
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	round := map[string]*bookiepb.StatusResponse{}
-	for _, info := range bookies {
-		wg.Go(func() {
-			status, err := a.statusOf(ctx, info.ID)
-			if err != nil {
-				a.Log.Debug("cannot get the status of a bookie", "peer", info.ID, "error", err)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			round[info.ID] = status
-		})
+func (a *auditor) probe(ctx context.Context, bookies []metadata.BookieInfo) placement.Answers {
+	ids := make([]string, len(bookies))
+	for i, info := range bookies {
+		ids[i] = info.ID
 	}
-	wg.Wait()
-	return round
+	return probe(ctx, a.statusOf, ids, a.Log)
 }

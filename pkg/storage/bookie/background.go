@@ -2,6 +2,7 @@ package bookie
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,7 +22,13 @@ func (b *Bookie) followMetadata() {
 	}
 	b.auditor.wakeUp()
 	b.work.Go(b.learnUUID)
-	b.work.Go(func() { b.client.Watch(b.ctx, metadata.BookieModesPrefix, b.registration.followMode) })
+	b.work.Go(func() {
+		b.registration.endOwnDecommission(b.ctx)
+		b.client.Watch(b.ctx, metadata.BookieModesPrefix, func(items map[string]metadata.Item) {
+			b.registration.followMode(items)
+			b.succession.modes.Store(new(maps.Clone(items)))
+		})
+	})
 	b.work.Go(func() {
 		b.client.Watch(b.ctx, metadata.BookiesPrefix, func(items map[string]metadata.Item) {
 			infos := placement.DecodeAll[metadata.BookieInfo](items, b.log)
@@ -36,6 +43,7 @@ func (b *Bookie) followMetadata() {
 	})
 	b.client.Watch(b.ctx, metadata.GroupsPrefix, func(items map[string]metadata.Item) {
 		b.member.follow(items)
+		b.succession.followGroups(items)
 		b.groups.Changed(items)
 	})
 }

@@ -72,6 +72,8 @@ type Bookie struct {
 	disks        diskMonitor
 	reclaimer    reclaimer
 	scrubber     scrubber
+	succession   succession
+	stop         stopState
 
 	ctx       context.Context // of the background work
 	cancel    context.CancelFunc
@@ -263,6 +265,7 @@ func (b *Bookie) Ready(ctx context.Context) error {
 // disk hangs, Close returns an error and the directories stay locked.
 func (b *Bookie) Close(ctx context.Context) error {
 	b.closing.Do(func() {
+		b.stop.stopping.Store(true)
 		done := make(chan error, 1)
 		go func() { done <- b.close(ctx) }() // not waited for when a disk hangs
 		select {

@@ -46,4 +46,6 @@
 //	auditor       writes the groups' records            diskMonitor  read-only on a full disk (space.go)
 //	reconfigurer  makes Raft match a group's record     reclaimer    frees the space of deleted ledgers
 //	groupLeader   hands over to the preferred replica   scrubber     looks for damage
+//
+// A bookie's life begins in init.go or firststart.go, or in successor.go if it replaces a lost one. stop.go delays its end.
 package bookie

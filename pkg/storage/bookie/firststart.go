@@ -33,10 +33,22 @@ type FirstStartOptions struct {
 	ListenAddress                string         // the bookie's own: other members ask there
 	TLS                          *mtls.Endpoint // nil: plain TCP
 	Waiting                      func(error)    // called with the error of each failed attempt
+
+	// Witnesses are the addresses of other bookies that a member must ask too. A lone member has nobody else to ask.
+	Witnesses []string
+	// ReplaceAt is the bookie's advertised address. If it is set, a directory that replaces a lost one gets a new id.
+	ReplaceAt string
 }
 
-// FirstStart initializes an empty directory once the other bookies confirm that it does not replace a lost one. It waits
-// for them until ctx ends, and does nothing if the directory is initialized.
+func (o FirstStartOptions) witnesses() (all []Member) {
+	for _, address := range o.Witnesses {
+		all = append(all, Member{ID: address, Address: address})
+	}
+	return all
+}
+
+// FirstStart initializes an empty directory once the other bookies confirm that it does not replace a lost one, or with
+// ReplaceAt that it safely can. It waits for them until ctx ends, and does nothing if the directory is initialized.
 func FirstStart(ctx context.Context, o FirstStartOptions) error {
 	disk := vfs.Disk{}
 	if _, err := datadir.ReadCluster(disk, o.DataDir); !errors.Is(err, fault.ErrNotInitialized) {
@@ -103,20 +115,17 @@ func beginFirstStart(o InitOptions, instance string) (string, error) {
 	return string(earlier), err
 }
 
-// awaitFirstStart retries until the cluster answers, and returns the members to record in peers.File.
+// awaitFirstStart retries until the cluster answers, and returns the members to record in peers.File. It changes the id in c if
+// the directory replaces a lost one.
 func awaitFirstStart(ctx context.Context, o FirstStartOptions, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
 	listener, err := net.Listen("tcp", o.ListenAddress)
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen on %s: %w", o.ListenAddress, err)
 	}
 	defer answerAsEmpty(o.TLS.Listener(listener), c)()
-	ask := askRegistry
-	if c.IsMember() {
-		ask = askMembers
-	}
 	for {
 		conns := peers.NewConns(o.TLS.Dialer()) // new ones, which do not wait for gRPC's backoff
-		members, err := ask(ctx, conns, c)
+		members, err := askCluster(ctx, conns, o, c)
 		conns.Close()
 		if err == nil || errors.Is(err, ErrNotFirstStart) {
 			return members, err

@@ -55,6 +55,31 @@ func memberList(members []Member) string {
 	return strings.Join(list, ",")
 }
 
+// askCluster is one attempt of awaitFirstStart.
+func askCluster(
+	ctx context.Context, conns *peers.Conns, o FirstStartOptions, c *datadir.Cluster,
+) (known map[string]metadata.BookieInfo, err error) {
+	if c.IsMember() {
+		known, err = askMembers(ctx, conns, c)
+		for _, witness := range o.witnesses() {
+			if _, refusal := askMember(ctx, conns, c, witness); refusal != nil {
+				err = errors.Join(err, fmt.Errorf("the witness at %s must confirm the first start: %w", witness.Address, refusal))
+			}
+		}
+	} else {
+		known, err = askRegistry(ctx, conns, c)
+	}
+	if o.ReplaceAt == "" || !errors.Is(err, ErrNotFirstStart) {
+		return known, err
+	}
+	successor := successorOf(c.Identity)
+	known, err = replaceLost(ctx, conns, o, successor)
+	if err == nil {
+		c.Identity = successor
+	}
+	return known, err
+}
+
 // askMembers returns the other members with their instances if all agree that this is the first start.
 func askMembers(ctx context.Context, conns *peers.Conns, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
 	found := map[string]metadata.BookieInfo{}

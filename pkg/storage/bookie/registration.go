@@ -71,6 +71,18 @@ func (r *registration) renewIfCleared(ctx context.Context, bookies []metadata.Bo
 	return r.register(ctx)
 }
 
+// endOwnDecommission takes back what Bookie.Vacate has ordered before this start.
+func (r *registration) endOwnDecommission(ctx context.Context) {
+	err := r.client.ChangeMode(ctx, r.info.ID, func(m *metadata.BookieMode) {
+		if m.UntilRestart {
+			m.Decommission, m.UntilRestart = false, false
+		}
+	})
+	if err != nil && ctx.Err() == nil {
+		r.log.Error("cannot tell whether this bookie had decommissioned itself, or cannot take that back", "error", err)
+	}
+}
+
 // followMode adopts the read-only and decommission flags from the items below metadata.BookieModesPrefix.
 func (r *registration) followMode(items map[string]metadata.Item) {
 	mode, err := placement.ModeOf(items, r.info.ID)

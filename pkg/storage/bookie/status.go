@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"geminga/pkg/storage/bookie/placement"
 	"geminga/pkg/storage/bookie/raftnode"
 	"geminga/pkg/sys/lifetime"
 	"geminga/rpc/bookiepb"
@@ -20,6 +23,7 @@ func (b *Bookie) Status() *bookiepb.StatusResponse {
 	out := &bookiepb.StatusResponse{
 		ClusterId: b.self.ClusterID, ClusterUuid: b.self.UUID.Get(), BookieId: b.self.BookieID, Address: b.address,
 		ReadOnly: b.readOnly.Refuses(), Leaving: b.registration.leaving.Load(), Room: b.disks.room.Load(),
+		StopRequested: b.stop.requested.Load(), Stopping: b.stop.stopping.Load(), DiskFull: b.readOnly.DiskFull.Load(),
 	}
 	for _, g := range b.groups.All() {
 		st := b.nodeStatus(&g.Node)
@@ -59,8 +63,28 @@ func (b *Bookie) statusOf(ctx context.Context, id string) (*bookiepb.StatusRespo
 	return b.links.Status(ctx, id)
 }
 
-// Decommissioned returns an error if the bookie was started after its decommission, as when a StatefulSet shrinks and grows
-// again. It holds nothing and gets nothing. One that has just given its replicas away is as its operator expects, and passes.
+// probe asks bookies for their status, all at once.
+func probe(ctx context.Context, statusOf statusFunc, bookies []string, log *slog.Logger) placement.Answers {
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	round := placement.Answers{}
+	for _, peer := range bookies {
+		wg.Go(func() {
+			status, err := statusOf(ctx, peer)
+			if err != nil {
+				log.Debug("cannot get the status of a bookie", "peer", peer, "error", err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			round[peer] = status
+		})
+	}
+	wg.Wait()
+	return round
+}
+
+// Decommissioned returns an error if the bookie was started after an operator had decommissioned it. It holds nothing and gets
+// nothing. One that has just given its replicas away is as its operator expects, and passes.
 func (b *Bookie) Decommissioned() error {
 	if !b.registration.leaving.Load() || b.heldReplica.Load() || b.meta() != nil {
 		return nil
@@ -71,6 +95,9 @@ func (b *Bookie) Decommissioned() error {
 
 // Warnings lists problems that do not affect readiness.
 func (b *Bookie) Warnings() (all []string) {
+	if reason := b.stop.reason.Load(); reason != nil {
+		all = append(all, *reason)
+	}
 	if b.readOnly.ByOperator.Load() {
 		all = append(all, fmt.Sprintf("bookie %s is set read-only: \"bookied read-only --off\" ends that", b.self.BookieID))
 	}

@@ -26,6 +26,10 @@ type BookieInfo struct {
 type BookieMode struct {
 	// Decommission: its replicas move to other bookies, and it gets no new ones.
 	Decommission bool `json:"decommission,omitempty"`
+	// UntilRestart: the bookie has decommissioned itself, and takes that back when it starts again.
+	UntilRestart bool `json:"untilRestart,omitempty"`
+	// Successor is the bookie that has decommissioned this one, whose directory was lost, to take its place.
+	Successor string `json:"successor,omitempty"`
 	// ReadOnly: the groups that it leads take no entries. It still stores what other leaders send it.
 	ReadOnly bool `json:"readOnly,omitempty"`
 }

@@ -81,14 +81,15 @@ func (a *AddressBook) foundAt(id, address string) {
 	maps.DeleteFunc(a.found, func(other, at string) bool { return at == address && other != id })
 }
 
-func (a *AddressBook) ids() []string {
+// IDs lists the bookies that are known.
+func (a *AddressBook) IDs() []string {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	return slices.Sorted(maps.Keys(a.peers))
 }
 
 // Len counts the bookies that are known.
-func (a *AddressBook) Len() int { return len(a.ids()) }
+func (a *AddressBook) Len() int { return len(a.IDs()) }
 
 // Known reports whether there is a bookie of this id.
 func (a *AddressBook) Known(id string) bool {

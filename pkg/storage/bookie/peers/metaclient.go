@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -64,7 +66,7 @@ func (c *MetaClient) MemberIDs() []string {
 const nonMemberTurn = 4
 
 func (c *MetaClient) pick() string {
-	others := c.book.ids()
+	others := c.book.IDs()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.hint != "" {
@@ -196,4 +198,34 @@ func (c *MetaClient) GroupRecord(
 	}
 	info, err := placement.GroupRecord(it)
 	return info, it.Version, err
+}
+
+// List reads the items below a prefix.
+func (c *MetaClient) List(ctx context.Context, prefix string) ([]metadata.Item, error) {
+	return c.rpc().List(c.self.Outgoing(ctx), prefix)
+}
+
+// ChangeMode changes a bookie's mode by compare-and-set. It writes nothing if the mode stays as it is.
+func (c *MetaClient) ChangeMode(ctx context.Context, id string, change func(*metadata.BookieMode)) error {
+	key := metadata.BookieModeKey(id)
+	for {
+		it, err := c.Get(ctx, key)
+		if err != nil {
+			return err
+		}
+		var was metadata.BookieMode
+		if it.Version != 0 {
+			if err := json.Unmarshal(it.Value, &was); err != nil {
+				return fmt.Errorf("record %s: %w", key, err)
+			}
+		}
+		mode := was
+		change(&mode)
+		if mode == was {
+			return nil
+		}
+		if err := c.Put(ctx, key, it.Version, mode); !errors.Is(err, metadata.ErrBadVersion) {
+			return err
+		}
+	}
 }

@@ -12,7 +12,7 @@ import (
 // Host is a bookie as placement sees it.
 type Host struct {
 	ID, Rack    string
-	Dead        bool // silent for ReplaceAfter
+	Dead        bool // silent for ReplaceAfter, or known to have lost its directory
 	Leaving     bool // being decommissioned
 	Full        bool // read-only, for either reason
 	SetReadOnly bool // read-only by an operator's command
@@ -226,11 +226,12 @@ func (b *Planner) live() int {
 	return len(slices.DeleteFunc(slices.Clone(b.hosts), func(h Host) bool { return h.Dead }))
 }
 
-// Gone lists the dead bookies that are members of no group.
+// Gone lists the bookies that are members of no group, and are dead, or silent after their decommission.
 func (b *Planner) Gone(groups []metadata.GroupInfo) (ids []string) {
 	for i := range b.hosts {
 		h := &b.hosts[i]
-		if h.Dead && !slices.ContainsFunc(groups, func(g metadata.GroupInfo) bool { return slices.Contains(g.Members(), h.ID) }) {
+		off := h.Dead || h.Leaving && h.Silent
+		if off && !slices.ContainsFunc(groups, func(g metadata.GroupInfo) bool { return slices.Contains(g.Members(), h.ID) }) {
 			ids = append(ids, h.ID)
 		}
 	}

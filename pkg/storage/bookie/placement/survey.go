@@ -18,6 +18,18 @@ type Survey struct {
 	statuses map[string]*bookiepb.StatusResponse // by bookie; nil for those that do not answer
 }
 
+// ReadSurvey reads the records with list, which returns the items below a prefix.
+func ReadSurvey(list func(prefix string) ([]metadata.Item, error)) (_ *Survey, err error) {
+	var lists [3][]metadata.Item
+	for i, prefix := range []string{metadata.BookiesPrefix, metadata.BookieModesPrefix, metadata.GroupsPrefix} {
+		lists[i], err = list(prefix)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return NewSurvey(lists[0], lists[1], lists[2])
+}
+
 // NewSurvey takes the items below metadata.BookiesPrefix, BookieModesPrefix and GroupsPrefix.
 func NewSurvey(bookies, modes, groups []metadata.Item) (*Survey, error) {
 	s := &Survey{modes: map[string]metadata.Item{}, statuses: map[string]*bookiepb.StatusResponse{}}
@@ -107,4 +119,21 @@ func (s *Survey) Progress(g *metadata.GroupInfo) (applied, of uint64) {
 		}
 	}
 	return applied, of
+}
+
+// Answers reports whether a bookie has given its status.
+func (s *Survey) Answers(id string) bool { return s.statuses[id] != nil }
+
+// Endangered lists the groups that may still need the disk of a silent bookie: they have no leader, or one that lacks entries.
+func (s *Survey) Endangered(id string) (groups []ledger.GroupID) {
+	for _, g := range s.Holding(id) {
+		whole := slices.ContainsFunc(g.Members(), func(member string) bool {
+			st := GroupStatus(s.statuses[member], g.ID)
+			return st.GetReady() && !st.GetFilling() && st.GetMissing() == 0
+		})
+		if !whole {
+			groups = append(groups, g.ID)
+		}
+	}
+	return groups
 }
