@@ -1,6 +1,6 @@
 apiVersion: v2
 name: geminga
-description: A message broker cluster for Apache Pulsar's clients
+description: A message broker cluster for Apache Pulsar's and Kafka's clients
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -61,19 +61,72 @@ service:
   type: ClusterIP
   annotations: {}
 
+# For clients outside Kubernetes: a Service for their first connection, and one for each broker. `tls` and `tokens` apply.
+external:
+  # NodePort or LoadBalancer. Empty: none.
+  type: ""
+  # The host that a broker advertises. It may use $(POD_NAME), $(NODE_NAME) and $(NODE_IP); put an IPv6 address in brackets.
+  # Empty: $(NODE_IP). Load balancers need a name each, as $(POD_NAME).example.com.
+  host: ""
+  # In place of that, a host for each broker, in order.
+  hosts: []
+  # With NodePort, the ports of the first connection. The brokers take those that follow: 30101, 30102, …
+  nodePorts: {pulsar: 30100, web: 30200, kafka: 30300}
+  # Of the Service for the first connection.
+  annotations: {}
+  # Of each broker's Service. The values may use $(POD_NAME) and $(HOST).
+  brokerAnnotations: {}
+  # Further fields of all these Services, such as loadBalancerSourceRanges.
+  serviceSpec: {}
+
+# An Ingress for the console. With `tls`, its controller must speak HTTPS to the brokers.
+ingress:
+  # Empty: none.
+  host: ""
+  className: ""
+  tlsSecretName: ""
+  annotations: {}
+
+# Closes gossip and the bookies' storage port to all pods but those of this release.
+networkPolicy:
+  enabled: false
+  # Who may reach the brokers' ports for clients, as in a NetworkPolicy's `from`. Empty: everybody.
+  clients: []
+  # Who may reach the bookies' metrics; empty: everybody. Those named here also reach the brokers' web port.
+  monitoring: []
+
+# For the Prometheus Operator. `labels` are those by which your Prometheus selects such objects.
+podMonitor:
+  enabled: false
+  labels: {}
+  # Further fields of the endpoints, such as interval or authorization.
+  brokerEndpoint: {}
+  bookieEndpoint: {}
+
+# The alerts of deploy/observability. They cover all releases that a Prometheus scrapes, so enable them in one.
+prometheusRule:
+  enabled: false
+  labels: {}
+
 bookie:
-  # Decommission the last bookies before you lower this. If you raise it again, they are not ready until you cancel that.
   replicas: 3
+  # A bookie that is scaled away gives its replicas to the others before it stops. For that, the pods' service account gets
+  # a Role to read the number of replicas.
+  decommissionOnScaleDown: true
+  # How long a deleted pod may go on serving, for that or while a group needs it for a majority; 0: it does neither.
+  quorumWaitSeconds: 86400
+  # A bookie whose volume was lost takes a new id, and gets its replicas from the others. false: it refuses to start.
+  replaceLostVolumes: true
   # How many bookies found the cluster: 1, 3 or 5. It cannot change after the installation.
   initialMembers: 3
-  # Added to the id of a bookie that starts with an empty volume. Set it only to replace a lost volume.
+  # Added to the id of a bookie that starts with an empty volume. Set it only to replace a lost volume by hand.
   idSuffix: ""
   storage:
     size: 20Gi
     # Empty: the cluster's default.
     className: ""
-  # An upgrade that restarts the bookies is refused while one is down, since a second would end the majority.
-  # Set this for an upgrade that is to repair them.
+  # An upgrade that restarts the bookies is refused while one is down, since the others would wait for it.
+  # Set this for an upgrade that is to repair that bookie, and then delete its pod.
   restartWhileDown: false
   # A rolling update stops at a bookie that takes no writes.
   readinessPath: /readyz
@@ -81,11 +134,14 @@ bookie:
   settings: {}
   # Further variables, such as OTEL_*, as in a container's env.
   env: []
+  # A memory limit sets GOMEMLIMIT.
   resources:
     requests: {cpu: 250m, memory: 512Mi}
   # preferred, required or none: whether two of these pods avoid the same topologyKey.
   antiAffinity: preferred
   topologyKey: kubernetes.io/hostname
+  # A rolling update waits so long after each pod, until DNS caches have its new address.
+  minReadySeconds: 30
   # Of the disruption budget.
   maxUnavailable: 1
   # The daemon gets all but 15 s of this to hand its work over.
@@ -105,11 +161,14 @@ broker:
   settings: {}
   # Further variables, such as OTEL_*, as in a container's env.
   env: []
+  # A memory limit sets GOMEMLIMIT, the caches and the buffers.
   resources:
     requests: {cpu: 250m, memory: 1Gi}
   # preferred, required or none: whether two of these pods avoid the same topologyKey.
   antiAffinity: preferred
   topologyKey: kubernetes.io/hostname
+  # A rolling update waits so long after each pod, until DNS caches have its new address.
+  minReadySeconds: 30
   # Of the disruption budget.
   maxUnavailable: 1
   # The daemon gets all but 15 s of this to hand its work over.

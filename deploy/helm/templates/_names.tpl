@@ -23,4 +23,5 @@ namespace: {{ .root.Release.Namespace | quote }}
 labels:
   {{- include "geminga.selector" . | nindent 2 }}
   app.kubernetes.io/managed-by: {{ .root.Release.Service }}
+  {{- with .labels }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end -}}

@@ -1,6 +1,6 @@
 {{/* The spec of a role's pods. Takes (dict "root" $ "role" ROLE). */}}
 {{- define "geminga.pod" -}}
-{{- $all := .root.Values -}}
+{{- $all := include "geminga.values" .root | fromJson -}}
 {{- $values := get $all .role -}}
 {{- $settings := include "geminga.settings" . | fromJson -}}
 {{- $ports := include "geminga.ports" . | fromYaml -}}
@@ -8,14 +8,20 @@
 {{- if eq .role "broker" -}}
 {{- $secrets = dict "cluster" $all.clusterTls.brokerSecretName "tls" $all.tls.secretName "tokens" $all.tokens.secretName -}}
 {{- end -}}
-{{- $web := ternary "http" "https" (hasKey $ports "http") -}}
+{{- $external := and (eq .role "broker") $all.external.type -}}
+{{- $variables := include "geminga.memoryVariables" . | fromYaml -}}
+{{- range $name, $value := $settings }}{{ $_ := set $variables (print "GEMINGA_" $name) $value }}{{ end -}}
+{{- range $name, $value := include "geminga.newerSettings" . | fromYaml -}}
+{{- if not (hasKey $settings $name) }}{{ $_ := set $variables (print "PULSAR_PREFIX_" $name) $value }}{{ end -}}
+{{- end -}}
+{{- $web := include "geminga.webPort" . -}}
 {{- if and (eq $web "https") (eq (toString $settings.tlsRequireTrustedClientCertOnConnect) "true") -}}
 {{- fail "probes have no client certificate: with tlsRequireTrustedClientCertOnConnect, also set broker.settings.webServicePort" -}}
 {{- end -}}
 # A Service named geminga would give variables named GEMINGA_*, which the daemons refuse as unknown settings.
 enableServiceLinks: false
-automountServiceAccountToken: false
-terminationGracePeriodSeconds: {{ $values.terminationGracePeriodSeconds }}
+automountServiceAccountToken: {{ and (eq .role "bookie") (include "geminga.readsScale" .root | empty | not) }}
+terminationGracePeriodSeconds: {{ $values.quorumWaitSeconds | default 0 | add $values.terminationGracePeriodSeconds }}
 imagePullSecrets: {{ toJson $all.image.pullSecrets }}
 # The daemons dial full names, which need no search list.
 dnsConfig: {options: [{name: ndots, value: "3"}]}
@@ -48,6 +54,8 @@ containers:
       - --id=$(POD_NAME)$(ID_SUFFIX)
       - --cluster-id={{ include "geminga.name" .root }}
       - --members={{ include "geminga.members" .root }}
+      {{- else if $external }}
+      - --conf=/external/$(POD_NAME).conf
       {{- end }}
     env:
       - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -55,12 +63,16 @@ containers:
       - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
       {{- if eq .role "bookie" }}
       - {name: ID_SUFFIX, valueFrom: {configMapKeyRef: {name: {{ include "geminga.name" .root }}-bookie, key: idSuffix}}}
+      {{- else if $external }}
+      - {name: NODE_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+      # Restarts the brokers when their addresses change.
+      - {name: EXTERNAL_CHECKSUM, value: {{ pick $all.external "type" "host" "hosts" "nodePorts" | toJson | sha256sum | quote }}}
       {{- end }}
       {{- range $values.env }}
       - {{ toJson . }}
       {{- end }}
-      {{- range $name, $value := $settings }}
-      - name: GEMINGA_{{ $name }}
+      {{- range $name, $value := $variables }}
+      - name: {{ $name }}
         {{- if kindIs "map" $value }}
         valueFrom: {{ toJson $value }}
         {{- else if kindIs "string" $value }}
@@ -73,16 +85,23 @@ containers:
       {{- range $name, $port := $ports }}
       - {name: {{ $name }}, containerPort: {{ $port }}}
       {{- end }}
+      {{- if $external }}
+      {{- range $name, $port := include "geminga.externalPorts" .root | fromYaml }}
+      - {name: ext-{{ $name }}, containerPort: {{ $port.target }}}
+      {{- end }}
+      {{- end }}
     # A daemon that waits for others is alive: only readiness asks /readyz. A bookie opens its port after reading its journal.
     startupProbe:
       httpGet: {path: /healthz, port: {{ $web }}, scheme: {{ upper $web }}}
       periodSeconds: 2
       timeoutSeconds: 5
       failureThreshold: 900
+      terminationGracePeriodSeconds: {{ int $values.terminationGracePeriodSeconds }}
     livenessProbe:
       httpGet: {path: /healthz, port: {{ $web }}, scheme: {{ upper $web }}}
       timeoutSeconds: 5
       failureThreshold: 6
+      terminationGracePeriodSeconds: {{ int $values.terminationGracePeriodSeconds }} # a daemon that hangs waits for nobody
     readinessProbe:
       httpGet: {path: {{ quote $values.readinessPath }}, port: {{ $web }}, scheme: {{ upper $web }}}
       periodSeconds: 5
@@ -96,6 +115,8 @@ containers:
     volumeMounts:
       {{- if eq .role "bookie" }}
       - {name: data, mountPath: /data}
+      {{- else if $external }}
+      - {name: external, mountPath: /external, readOnly: true}
       {{- end }}
       {{- range $name, $secret := $secrets }}{{ if $secret }}
       - {name: {{ $name }}, mountPath: /secrets/{{ $name }}, readOnly: true}
@@ -104,6 +125,9 @@ containers:
       - {{ toJson . }}
       {{- end }}
 volumes:
+  {{- if $external }}
+  - {name: external, configMap: {name: {{ include "geminga.name" .root }}-external}}
+  {{- end }}
   {{- range $name, $secret := $secrets }}{{ if $secret }}
   - {name: {{ $name }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
   {{- end }}{{ end }}

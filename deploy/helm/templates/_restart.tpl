@@ -1,6 +1,7 @@
 {{/*
-Refuses an upgrade that would restart a bookie while another is down. With parallel pod management, Kubernetes replaces pods from
-the highest ordinal down, and waits only for those that it has replaced. So the last bookie may be down: it goes first.
+Refuses an upgrade that would restart a bookie while another is down: the rollout would wait, or with older images end the
+majority. With parallel pod management, Kubernetes replaces pods from the highest ordinal down, and waits only for those that it
+has replaced. So the last bookie may be down: it goes first.
 Takes (dict "root" $ "checksum" CHECKSUM-OF-THE-NEW-PODS).
 */}}
 {{- define "geminga.checkRestart" -}}
@@ -26,4 +27,22 @@ Takes (dict "root" $ "checksum" CHECKSUM-OF-THE-NEW-PODS).
     {{- fail (printf "this upgrade restarts the bookies, and another would stop while these are not ready: %s. Repair them first, or set bookie.restartWhileDown=true" (join ", " $down)) -}}
   {{- end -}}
 {{- end -}}
+{{- end -}}
+
+{{/* Refuses to shrink to so few bookies that the others could never give their replicas away. */}}
+{{- define "geminga.checkShrink" -}}
+{{- $values := .Values.bookie -}}
+{{- $copies := $values.settings.ledgerGroupReplicas | default 3 | int -}}
+{{- if and $values.replicas (lt (int $values.replicas) $copies) -}}
+  {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-bookie" (include "geminga.name" .)) -}}
+  {{- if gt (dig "spec" "replicas" 0 $running | int) (int $values.replicas) -}}
+    {{- fail (printf "bookie.replicas cannot be lowered to %v: the ledger groups have up to %d replicas" $values.replicas $copies) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Not empty if the bookies decommission themselves when they are scaled away. */}}
+{{- define "geminga.readsScale" -}}
+{{- $bookie := (include "geminga.values" . | fromJson).bookie -}}
+{{- if and $bookie.decommissionOnScaleDown $bookie.quorumWaitSeconds }}true{{ end -}}
 {{- end -}}

@@ -18,11 +18,17 @@
 {{- toJson $settings -}}
 {{- end -}}
 
+{{/* Takes (dict "root" $ "ordinal" N). */}}
+{{- define "geminga.bookieAddress" -}}
+{{- $set := printf "%s-bookie" (include "geminga.name" .root) -}}
+{{ $set }}-{{ .ordinal }}.{{ $set }}.{{ include "geminga.domain" .root }}:{{ .root.Values.bookie.settings.bookiePort | default 3181 }}
+{{- end -}}
+
 {{/* The first bookies, as id=host:port,… */}}
 {{- define "geminga.members" -}}
 {{- $set := printf "%s-bookie" (include "geminga.name" .) -}}
 {{- range $i := until (int .Values.bookie.initialMembers) -}}
-{{ if $i }},{{ end }}{{ $set }}-{{ $i }}={{ $set }}-{{ $i }}.{{ $set }}.{{ include "geminga.domain" $ }}:{{ $.Values.bookie.settings.bookiePort | default 3181 }}
+{{ if $i }},{{ end }}{{ $set }}-{{ $i }}={{ include "geminga.bookieAddress" (dict "root" $ "ordinal" $i) }}
 {{- end -}}
 {{- end -}}
 
@@ -50,8 +56,16 @@ brokerClientTrustCertsFilePath: /secrets/tls/ca.crt
 brokerServicePort: 6650
 webServicePort: 8080
 {{- end }}
+{{- $external := include "geminga.externalPorts" . | fromYaml }}
+{{- with $external }}
+bindAddresses: external:{{ .pulsar.scheme }}://0.0.0.0:{{ .pulsar.target }},external:{{ .web.scheme }}://0.0.0.0:{{ .web.target }}
+{{- end }}
 {{- with (.Values.kafka).port }}
-kafkaListeners: {{ if $.Values.tokens.secretName }}SASL_{{ end }}{{ if $.Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}://:{{ int . }}
+{{- $protocol := print (empty $.Values.tokens.secretName | ternary "" "SASL_") (empty $.Values.tls.secretName | ternary "PLAINTEXT" "SSL") }}
+kafkaListeners: {{ $protocol }}://:{{ int . }}{{ with $external }},EXTERNAL://:{{ .kafka.target }}{{ end }}
+{{- if $external }}
+kafkaProtocolMap: EXTERNAL:{{ $protocol }}
+{{- end }}
 {{- end }}
 {{- if (.Values.transactions).enabled }}
 transactionCoordinatorEnabled: true
@@ -110,4 +124,25 @@ kafka: {{ int . }}
 {{ $name }}: {{ int . }}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+
+{{/* The name of the port of a role's probes and metrics, which is also its scheme. */}}
+{{- define "geminga.webPort" -}}
+{{- hasKey (include "geminga.ports" . | fromYaml) "http" | ternary "http" "https" -}}
+{{- end -}}
+
+{{/*
+The settings of a role that older images lack, as YAML. Those refuse an unknown name behind GEMINGA_, but not behind PULSAR_PREFIX_,
+so image.tag can go back.
+*/}}
+{{- define "geminga.newerSettings" -}}
+{{- $values := include "geminga.values" .root | fromJson -}}
+{{- if eq .role "bookie" }}
+shutdownQuorumWaitSeconds: {{ $values.bookie.quorumWaitSeconds | int | quote }}
+lostDirectoryReplacementEnabled: {{ $values.bookie.replaceLostVolumes }}
+firstStartWitnesses: {configMapKeyRef: {name: {{ include "geminga.name" .root }}-bookie, key: witnesses, optional: true}}
+{{- if include "geminga.readsScale" .root }}
+kubernetesPodName: $(POD_NAME)
+{{- end }}
+{{- end }}
 {{- end -}}

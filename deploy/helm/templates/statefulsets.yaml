@@ -1,9 +1,10 @@
 {{- if and .Values.bookie.replicas (lt (int .Values.bookie.replicas) (int .Values.bookie.initialMembers)) }}
 {{- fail "bookie.replicas is below bookie.initialMembers, and a first start waits for all of those" }}
 {{- end }}
+{{- include "geminga.checkShrink" . }}
 {{- range $role := list "bookie" "broker" }}
 {{- $this := dict "root" $ "role" $role }}
-{{- $values := get $.Values $role }}
+{{- $values := get (include "geminga.values" $ | fromJson) $role }}
 {{- $pod := include "geminga.pod" $this | fromYaml }}
 {{- with $pod.Error }}{{ fail . }}{{ end }}
 {{- range $field, $value := $values.podSpec }}{{ $_ := set $pod $field $value }}{{ end }}
@@ -17,8 +18,9 @@ metadata:
   annotations: {geminga/pod-checksum: {{ quote $checksum }}}
 spec:
   replicas: {{ $values.replicas }}
+  minReadySeconds: {{ int $values.minReadySeconds }}
   serviceName: {{ include "geminga.name" $ }}-{{ $role }}
-  # No bookie is ready without the others, so all must start together. Updates still go one pod at a time: see geminga.checkRestart.
+  # No bookie is ready without the others, so all must start together. Updates still go one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels:

@@ -22,13 +22,19 @@ func needChart(t *testing.T) {
 func TestChartRefusesBadValues(t *testing.T) {
 	needChart(t)
 	for values, reason := range map[string]string{
-		"tls.secretname=x":                       "secretname",
-		"bookie.replicas=2":                      "below bookie.initialMembers",
-		"bookie.initialMembers=2":                "initialMembers",
-		"fullnameOverride=a.b":                   "cannot name pods",
-		"clusterTls.bookieSecretName=x":          "needs both",
-		"backup.intervalSeconds=60":              "needs objectStore.url",
-		"objectStore.url=s3://key:secret@bucket": "url",
+		"tls.secretname=x":                                                           "secretname",
+		"bookie.replicas=2":                                                          "below bookie.initialMembers",
+		"bookie.initialMembers=2":                                                    "initialMembers",
+		"fullnameOverride=a.b":                                                       "cannot name pods",
+		"clusterTls.bookieSecretName=x":                                              "needs both",
+		"backup.intervalSeconds=60":                                                  "needs objectStore.url",
+		"objectStore.url=s3://key:secret@bucket":                                     "url",
+		"external.type=LoadBalancer":                                                 "a host of its own",
+		"external.type=NodePort,external.hosts={a}":                                  "no host for geminga-broker-1",
+		"external.type=NodePort,external.host=a:1":                                   "host",
+		"external.type=NodePort,external.nodePorts.web=30102":                        "overlap at 30102",
+		"external.type=NodePort,broker.settings.bindAddresses=x":                     "take it out of broker.settings",
+		"broker.resources.limits.memory=512m":                                        "at least 32Mi",
 		"tls.secretName=x,broker.settings.tlsRequireTrustedClientCertOnConnect=true": "probes have no client certificate",
 	} {
 		refused(t, reason, helmTemplate("--set", values)...)
@@ -105,11 +111,12 @@ func TestChartPassesSettingsAndGrows(t *testing.T) {
 	p.client(url, "-consume=1")
 }
 
-func TestChartWithSecurityReplacesAVolume(t *testing.T) {
+func TestChartWithSecurityReplacesAVolumeByHand(t *testing.T) {
 	needChart(t)
 	secrets := t.TempDir()
 	token := run(t, "bash", "integration/deploy/install/testdata/secrets.sh", secrets)
-	const values = "--set=tls.secretName=tls,tokens.secretName=tokens,clusterTls.bookieSecretName=bookie,clusterTls.brokerSecretName=broker"
+	const values = "--set=tls.secretName=tls,tokens.secretName=tokens,bookie.replaceLostVolumes=false," +
+		"clusterTls.bookieSecretName=bookie,clusterTls.brokerSecretName=broker"
 	client := []string{"-url=pulsar+ssl://geminga" + domain + ":6651", "-trust=/secrets/tls/ca.crt", "-token=" + token}
 	p := newPods(t, secrets, values)
 	p.up(p.all()...)

@@ -24,10 +24,12 @@ func apiServer(t *testing.T, checksum, bookies string) []string {
 		"/version": `{"major":"1","minor":"34","gitVersion":"v1.34.0"}`,
 		"/api":     `{"kind":"APIVersions","versions":["v1"]}`,
 		"/apis": `{"kind":"APIGroupList","groups":[{"name":"apps","versions":[{"groupVersion":"apps/v1","version":"v1"}]},
+			{"name":"rbac.authorization.k8s.io","versions":[{"groupVersion":"rbac.authorization.k8s.io/v1","version":"v1"}]},
 			{"name":"policy","versions":[{"groupVersion":"policy/v1","version":"v1"}]}]}`,
-		"/api/v1":         resources("v1", "Pod", "Service", "ConfigMap"),
-		"/apis/apps/v1":   resources("apps/v1", "StatefulSet"),
-		"/apis/policy/v1": resources("policy/v1", "PodDisruptionBudget"),
+		"/api/v1":                            resources("v1", "Pod", "Service", "ConfigMap"),
+		"/apis/apps/v1":                      resources("apps/v1", "StatefulSet"),
+		"/apis/policy/v1":                    resources("policy/v1", "PodDisruptionBudget"),
+		"/apis/rbac.authorization.k8s.io/v1": resources("rbac.authorization.k8s.io/v1", "Role", "RoleBinding"),
 		"/apis/apps/v1/namespaces/ns/statefulsets/geminga-bookie": fmt.Sprintf(
 			`{"apiVersion":"apps/v1","kind":"StatefulSet","metadata":{"annotations":{"geminga/pod-checksum":%q}},"spec":{"replicas":%d}}`,
 			checksum, len(bookies)),
@@ -84,4 +86,11 @@ func TestChartRestartsNoBookieWhileAnotherIsDown(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestChartKeepsEnoughBookies(t *testing.T) {
+	needChart(t)
+	const two = "--set=bookie.initialMembers=1,bookie.replicas=2"
+	refused(t, "cannot be lowered to 2", helmTemplate(append(apiServer(t, "", "rrr"), two)...)...)
+	run(t, helmTemplate(append(apiServer(t, "", "r"), two)...)...)
 }

@@ -1,0 +1,25 @@
+{{/*
+The values as JSON, with the defaults that `helm upgrade --reuse-values` leaves out: it takes those of the installed chart, which
+may be older. A test compares these with values.yaml.
+*/}}
+{{- define "geminga.values" -}}
+{{- mergeOverwrite (include "geminga.defaults" . | fromYaml) (toJson .Values | fromJson) | toJson -}}
+{{- end -}}
+
+{{- define "geminga.defaults" -}}
+bookie: {quorumWaitSeconds: 86400, replaceLostVolumes: true, decommissionOnScaleDown: true, minReadySeconds: 30}
+broker: {minReadySeconds: 30}
+kafka: {port: 0}
+external:
+  type: ""
+  host: ""
+  hosts: []
+  nodePorts: {pulsar: 30100, web: 30200, kafka: 30300}
+  annotations: {}
+  brokerAnnotations: {}
+  serviceSpec: {}
+ingress: {host: "", className: "", tlsSecretName: "", annotations: {}}
+networkPolicy: {enabled: false, clients: [], monitoring: []}
+podMonitor: {enabled: false, labels: {}, brokerEndpoint: {}, bookieEndpoint: {}}
+prometheusRule: {enabled: false, labels: {}}
+{{- end -}}
