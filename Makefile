@@ -294,6 +294,9 @@ campaign.testcontainers: test-image ## Testcontainers for Go and Java, Compose a
 campaign.chart: images ## lint the Helm chart and run its pods; needs Helm and Docker
 	cd integration && CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run TestChart ./deploy/install -chart $(ARGS)
 
+campaign.kubernetes: build ## install, upgrade, scale and repair on a real Kubernetes under load, as root; see integration/deploy/kubernetes/campaign.sh
+	integration/deploy/kubernetes/campaign.sh $(BIN) $(ARGS)
+
 otelcol:
 	CGO_ENABLED=0 $(GO) build -C tools/otelcol -trimpath -o $(abspath $(BIN))/otelcol .
 
