@@ -86,7 +86,9 @@ var layout = map[string]rules{
 	"cli/contexts": {"certs textfile", false, false},
 	"cli/manage":   {"adminclient configs contexts naming session terminal textfile units", true, false},
 	"cli/messages": {"adminclient brokers client naming pulsarpb schemacodec session terminal textfile units", true, true},
-	"cli/migrate":  {"adminclient brokers contexts kafkaclient kafkamove migration registrycopy session terminal units", false, false},
+	"cli/migrate": {
+		"adminclient brokers contexts kafkaclient kafkamove migration registrycopy session terminal units", false, false,
+	},
 	"cli/monitor":  {"adminclient session terminal units", false, false},
 	"cli/policies": {"adminclient session units", false, false},
 	"cli/regions":  {"adminclient session textfile units", false, false},

@@ -118,8 +118,9 @@ func (m *move) compareRates() {
 
 	target, broker = startGeminga(m.t)
 	lines := []string{
-		"clusters=old,new", "old.bootstrap.servers=" + m.old.brokers, "new.bootstrap.servers=" + target.brokers, "old->new.enabled=true",
-		"old->new.topics=bulk-.*", "replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy",
+		"clusters=old,new", "old.bootstrap.servers=" + m.old.brokers, "new.bootstrap.servers=" + target.brokers,
+		"old->new.enabled=true", "old->new.topics=bulk-.*",
+		"replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy",
 		"emit.heartbeats.enabled=false", "emit.checkpoints.enabled=false", "emit.offset-syncs.enabled=false",
 		"sync.topic.acls.enabled=false", "tasks.max=" + strconv.Itoa(*mirrorTasks), "new.plugin.discovery=service_load",
 		"old.plugin.discovery=service_load", "offset.storage.partitions=1", "status.storage.partitions=1", "replication.factor=1",

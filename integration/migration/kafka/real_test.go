@@ -135,7 +135,7 @@ func (m *move) checkServices(s *services, flink *harness.Proc) {
 		defer s.Unlock()
 		return maps.Equal(s.got["billing"], s.sent) && maps.Equal(s.got["audit"], s.sent)
 	})
-	m.say("each group has got all %d records of the services; producers have waited at most %v", len(s.sent), testkit.Round(s.longest))
+	m.say("each group has got all %d live records; producers have waited at most %v", len(s.sent), testkit.Round(s.longest))
 	if s.again > 0 {
 		m.t.Errorf("%d records came twice", s.again)
 	}
@@ -288,6 +288,7 @@ func (m *move) run(line string) {
 	m.t.Helper()
 	began := time.Now()
 	out, err := shell(m.t, m.dir, line).CombinedOutput()
-	m.say("$ %s (took %v)\n%s", line, testkit.Round(time.Since(began)), regexp.MustCompile(`(?m)^bulk-[1-9].*\n`).ReplaceAll(out, nil))
+	m.say("$ %s (took %v)\n%s", line, testkit.Round(time.Since(began)),
+		regexp.MustCompile(`(?m)^bulk-[1-9].*\n`).ReplaceAll(out, nil))
 	testkit.AllSucceed(m.t, err)
 }

@@ -136,7 +136,9 @@ func (s *side) hasCommitted(group, topic string, want int64) {
 	}
 }
 
-func (s *side) listed(list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string) (all kadm.ListedOffsets) {
+func (s *side) listed(
+	list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string,
+) (all kadm.ListedOffsets) {
 	testkit.AwaitTrue(s.t, "offsets are listed", func() bool {
 		var err error
 		all, err = list(s.ctx(), topics...)

@@ -33,8 +33,8 @@ type move struct {
 func Command(s *session.Session) *cobra.Command {
 	m := &move{Session: s, pause: 2 * time.Second, patience: 2 * time.Minute}
 	plan := m.command("plan", "Say what would be copied, and what Geminga lacks; changes nothing", m.plan)
-	plan.Long = "Reads both clusters, and says what would be copied, and what is in use on the old one that Geminga lacks.\nIt ends " +
-		"with code 6 if the move cannot begin."
+	plan.Long = "Reads both clusters, and says what would be copied, and what is in use on the old one that Geminga lacks.\n" +
+		"It ends with code 6 if the move cannot begin."
 	copyAll := m.command("copy", "Copy everything, and wait until the backlog has arrived", m.copy)
 	copyAll.Flags().BoolVar(&m.follow, "follow", false,
 		"go on copying what appears, and the positions of subscriptions, until the move ends")
@@ -73,9 +73,10 @@ func Command(s *session.Session) *cobra.Command {
 	}
 	group := session.Group("migrate", "Move from a running Pulsar or Kafka, with messages and consumers' positions",
 		plan, copyAll, status, verify, switchTopics, finish, cancel)
-	group.Long = "Moves a running Pulsar or Kafka to this cluster while its clients run. The arguments choose Pulsar's tenants and\n" +
-		"namespaces, or patterns of Kafka's topics. Each command can be interrupted and repeated, and needs a superuser."
-	group.Example = "  geminga migrate plan --from http://pulsar:8080\n  geminga migrate copy --from http://pulsar:8080 acme/shop\n" +
+	group.Long = "Moves a running Pulsar or Kafka to this cluster while its clients run. The arguments choose Pulsar's\n" +
+		"tenants and namespaces, or patterns of Kafka's topics.\nEach command can be interrupted and repeated, and needs a superuser."
+	group.Example = "  geminga migrate plan --from http://pulsar:8080\n" +
+		"  geminga migrate copy --from http://pulsar:8080 acme/shop\n" +
 		"  geminga migrate copy --from client.properties --to kafka://geminga:9092 'orders.*'"
 	f := group.PersistentFlags()
 	f.StringVar(&m.from, "from", "",

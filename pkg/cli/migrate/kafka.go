@@ -45,7 +45,7 @@ type kafkaMove struct {
 
 func (m *kafkaMove) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&m.to, "to", "", "from Kafka: Geminga's Kafka listener, a `CLUSTER` as for --from")
-	f.StringVar(&m.fromRegistry, "from-registry", "", "from Kafka: the `URL` of its schema registry, in place of schema.registry.url")
+	f.StringVar(&m.fromRegistry, "from-registry", "", "from Kafka: the `URL` of its schema registry, as in schema.registry.url")
 	f.StringVar(&m.toRegistry, "to-registry", "", "from Kafka: the `URL` of Geminga's")
 	f.StringSliceVar(&m.exclude, "exclude", nil, "from Kafka: leave out the topics that match a `PATTERN`, such as 'tmp-*'")
 	f.StringSliceVar(&m.skip, "skip", nil, "from Kafka: leave out a `PART`: acls, quotas or schemas")

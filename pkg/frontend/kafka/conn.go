@@ -145,10 +145,7 @@ func (c *conn) request(root *eventloop.Root, frame []byte) (handled bool, _ erro
 	}
 	c.CountRequest()
 	if kmsg.Key(h.key) == kmsg.Produce {
-		if isImport(h, r) {
-			return c.startImport(h, r.b), nil
-		}
-		return c.handleProduce(root, h, r)
+		return c.produceOrImport(root, h, r)
 	}
 	c.fetches = c.fetches || kmsg.Key(h.key) == kmsg.Fetch
 	return c.start(r.b, func(body []byte, a *answer) error { return c.decodeAndHandle(h, body, a) }), nil

@@ -10,6 +10,7 @@ import (
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/kafkaimport"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/sys/eventloop"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -54,16 +55,19 @@ func handleImport(ctx context.Context, c *conn, req *kmsg.ProduceRequest) kmsg.R
 	return resp
 }
 
-// startImport does not decode the request of a client that is no superuser, since a Produce may be very large.
-func (c *conn) startImport(h header, request []byte) bool {
-	return c.start(request, func(body []byte, a *answer) error {
+// produceOrImport decodes a large import only for a superuser, since that takes several times its size.
+func (c *conn) produceOrImport(root *eventloop.Root, h header, r reader) (handled bool, _ error) {
+	if !isImport(h, r) {
+		return c.handleProduce(root, h, r)
+	}
+	return c.start(r.b, func(body []byte, a *answer) error {
 		if len(body) > maxRequest {
 			if err := c.asSuperuser(c.ctx); err != nil {
 				return err
 			}
 		}
 		return c.decodeAndHandle(h, body, a)
-	})
+	}), nil
 }
 
 func (c *conn) importStretch(ctx context.Context, p *openPartition, encoded []byte) (end int64, _ error) {

@@ -73,7 +73,9 @@ func TestOnlyTheCopyWritesUntilTheSwitch(t *testing.T) {
 }
 
 func TestACopyKeepsEverythingUntilItsMoveEnds(t *testing.T) {
-	r := start(t, func(o *brokertest.Options) { o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime = 1, time.Nanosecond })
+	r := start(t, func(o *brokertest.Options) {
+		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime = 1, time.Nanosecond
+	})
 	c, name := r.dial(), brokertest.Parse(t, partitionName)
 	expect(t, "create", createBy(c, creation("t", 1, copying, "retention.bytes=1")), 0)
 	expect(t, "an empty partition", imported(t, c, kafkaimport.Stretch{Source: "old/t", Start: 50, Until: 50}), 50)

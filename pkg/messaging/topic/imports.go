@@ -17,7 +17,7 @@ import (
 
 // Errors of a topic that is moved from a Kafka.
 var (
-	ErrImporting    = fmt.Errorf("it is being copied from Kafka; until geminga migrate switch, producers are %w", refusal.ErrNotAllowed)
+	ErrImporting    = fmt.Errorf("it is a copy from Kafka; until geminga migrate switch, producers are %w", refusal.ErrNotAllowed)
 	ErrNotImporting = errors.New("the topic is not being copied from this source")
 	ErrOwnMessages  = errors.New("the topic has messages that are not from the source")
 )

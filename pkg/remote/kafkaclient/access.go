@@ -34,7 +34,8 @@ func (c *Client) ACLs(ctx context.Context) (all []ACL, _ error) {
 	}
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
-			all = append(all, ACL{r.ResourceType, r.ResourcePatternType, r.ResourceName, a.Principal, a.Host, a.Operation, a.PermissionType})
+			all = append(all,
+				ACL{r.ResourceType, r.ResourcePatternType, r.ResourceName, a.Principal, a.Host, a.Operation, a.PermissionType})
 		}
 	}
 	return all, c.refused("the ACLs", resp.ErrorCode, resp.ErrorMessage)

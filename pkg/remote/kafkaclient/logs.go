@@ -33,7 +33,7 @@ type Partition struct {
 
 func (p Partition) String() string { return fmt.Sprintf("%s/%d", p.Topic, p.Index) }
 
-// atLeaders calls send for each leader at once, with the places of its partitions. send sets the errors of those that are answered.
+// atLeaders calls send for each leader at once, with the places of its partitions. send sets the errors of the answered ones.
 func (c *Client) atLeaders(
 	ctx context.Context, parts []Partition, send func(leader kmsg.Requestor, places []int, errs []error) error,
 ) []error {

@@ -115,7 +115,9 @@ func (p Properties) tls(prefix string) (*tls.Config, error) {
 	if check, set := p[prefix+"endpoint.identification.algorithm"]; set && (check == "" || strings.EqualFold(check, "none")) {
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(s tls.ConnectionState) error {
-			_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: config.RootCAs, Intermediates: poolOf(s.PeerCertificates[1:])})
+			_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{
+				Roots: config.RootCAs, Intermediates: poolOf(s.PeerCertificates[1:]),
+			})
 			return err
 		}
 	}

@@ -35,7 +35,8 @@ func TestLogins(t *testing.T) {
 		"\x00ann\x00a\"; b=c": {"sasl.mechanism=PLAIN", `sasl.jaas.config=x.Module required username = 'ann' password="a\"; b=c";`},
 		"\x00bob\x00secret":   {"sasl.mechanisms=plain", "sasl.username=bob", "sasl.password=secret"},
 		"n=ann,":              {"sasl.mechanism=SCRAM-SHA-512", "sasl.jaas.config=x.Module required username=ann password=b;"},
-		"auth=Bearer abc\x01": {"sasl.mechanism=OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url=file://" + saved(t, []byte("abc\r\n"))},
+		"auth=Bearer abc\x01": {"sasl.mechanism=OAUTHBEARER",
+			"sasl.oauthbearer.token.endpoint.url=file://" + saved(t, []byte("abc\r\n"))},
 	} {
 		c, err := configOf(append(lines, "security.protocol=sasl_plaintext")...)
 		if err != nil || strings.Join(c.Brokers, " ") != "a:9092 b:9092" {

@@ -42,7 +42,9 @@ func (c *Client) Describe(ctx context.Context, topics ...string) (Cluster, error
 			return cluster, c.refused(text(t.Topic), t.ErrorCode, nil)
 		}
 		topic := Topic{ID: t.TopicID}
-		slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+		slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
+			return cmp.Compare(a.Partition, b.Partition)
+		})
 		for _, p := range t.Partitions {
 			topic.Leaders, topic.Replicas = append(topic.Leaders, p.Leader), len(p.Replicas)
 		}

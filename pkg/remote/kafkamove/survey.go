@@ -90,7 +90,7 @@ func (s *survey) allSwitched() bool {
 	return !slices.ContainsFunc(s.topics, func(t *topic) bool { return !t.mark.Switched })
 }
 
-// meet makes the first requests. It does not repeat them: an address that has never answered is more likely wrong than restarting.
+// meet makes the first requests only once: an address that has never answered is more likely wrong than restarting.
 func (j *Job) meet(ctx context.Context) error {
 	probe := kafkaclient.NewTopic{
 		Name: "geminga-migrate-" + rand.Text(), Partitions: 1, Replicas: -1,

@@ -1,4 +1,4 @@
-// Package registrycopy copies the subjects of one schema registry into another, by the REST API of Confluent's. Each version keeps
+// Package registrycopy copies the subjects of one schema registry into another, by Confluent's REST API. Each version keeps
 // its number and its id, since records name their schemas by that. Versions that are deleted softly are copied too, because old
 // records may still need them.
 //

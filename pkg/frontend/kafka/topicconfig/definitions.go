@@ -127,7 +127,6 @@ func (d *definition) parse(value string) (string, error) {
 	value = strings.TrimSpace(value)
 	var ok bool
 	var want string
-	unknown := func(item string) bool { return d.choices != nil && !slices.Contains(d.choices, item) }
 	switch kind := d.kind; {
 	case len(value) > maxValueBytes:
 		ok, want = false, fmt.Sprintf("at most %d bytes long", maxValueBytes)
@@ -145,14 +144,18 @@ func (d *definition) parse(value string) (string, error) {
 		ok, want = value == "true" || value == "false", "true or false"
 	case kind == kmsg.ConfigTypeList:
 		value = strings.Join(items(value), ",")
-		ok, want = !slices.ContainsFunc(items(value), unknown), "a list of "+strings.Join(d.choices, " and ")
+		ok, want = !slices.ContainsFunc(items(value), d.refuses), "a list of "+strings.Join(d.choices, " and ")
 	default:
-		ok, want = !unknown(value), "one of "+strings.Join(d.choices, ", ")
+		ok, want = !d.refuses(value), "one of "+strings.Join(d.choices, ", ")
 	}
 	if !ok {
 		return "", fmt.Errorf("%w: %s is %.200q, and must be %s", ErrInvalid, d.name, value, want)
 	}
 	return value, nil
+}
+
+func (d *definition) refuses(item string) bool {
+	return d.choices != nil && !slices.Contains(d.choices, item)
 }
 
 // items returns those of a list, each once.

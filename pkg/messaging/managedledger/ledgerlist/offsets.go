@@ -13,8 +13,8 @@ const FormatOffsets = "2"
 // FormatNumbered is Info.Format once entries from before the log had offsets are given some. Builds without it would hide them.
 const FormatNumbered = "4"
 
-// FormatImports is Info.Format once the log is the copy of a Kafka partition. Builds without it would let producers write into the
-// copy, and misread its aborted records.
+// FormatImports is Info.Format once the log is the copy of a Kafka partition. Builds without it would let producers write into
+// the copy, and misread its aborted records.
 const FormatImports = "6"
 
 // Offsets is the part of the list for a log whose messages have Kafka's offsets. The offsets themselves are in the entries.
