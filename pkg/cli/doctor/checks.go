@@ -77,10 +77,17 @@ type result struct {
 	Findings []finding `json:"findings"`
 	Passed   []string  `json:"passed"`
 	Skipped  []string  `json:"skipped"`
+	// Unchecked are the daemons without a report. A check that has passed says nothing of them.
+	Unchecked []string `json:"unchecked"`
 }
 
 func examine(f *facts, skip []string) result {
-	r := result{[]finding{}, []string{}, []string{}}
+	r := result{[]finding{}, []string{}, []string{}, []string{}}
+	for _, a := range slices.Concat(f.Brokers, f.Bookies) {
+		if a.Daemon == nil {
+			r.Unchecked = append(r.Unchecked, a.Name)
+		}
+	}
 	for _, c := range checkTable {
 		if slices.Contains(skip, c.name) {
 			r.Skipped = append(r.Skipped, c.name)

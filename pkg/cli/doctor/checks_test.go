@@ -135,3 +135,11 @@ func TestEachFaultIsFoundByItsCheckAlone(t *testing.T) {
 		t.Errorf("only these checks have found something: %v", tested)
 	}
 }
+
+func TestDaemonsWithoutAReportAreNamedWhateverIsSkipped(t *testing.T) {
+	f := soundCluster()
+	f.Brokers[1], f.Bookies[0] = selfreport.Answer{Name: "b", Older: true}, selfreport.Answer{Name: "x", Error: "timeout"}
+	if got := fmt.Sprint(examine(f, []string{"health", "builds"}).Unchecked); got != "[b x]" {
+		t.Error(got)
+	}
+}

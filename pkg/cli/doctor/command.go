@@ -101,6 +101,9 @@ func (r result) print(out *terminal.Stream) {
 	if len(r.Passed) > 0 {
 		out.Line("Passed: %s.", strings.Join(r.Passed, ", "))
 	}
+	if len(r.Unchecked) > 0 {
+		out.Line("Not checked, for lack of a report: %s.", some(r.Unchecked))
+	}
 	if len(r.Skipped) > 0 {
 		out.Line("Skipped: %s.", strings.Join(r.Skipped, ", "))
 	}
