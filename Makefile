@@ -16,6 +16,8 @@ DAMAGES     ?= 500
 WHAT        :=
 # The port for Kafka's clients in make run and make cluster; none by default. Only the command line sets it.
 KAFKA       :=
+# The port of their schema registry; SCHEMA_REGISTRY= closes it.
+SCHEMA_REGISTRY := $(if $(KAFKA),8081)
 
 # Tests, tools and the linter compile as the daemons do, so that all share the compiled packages.
 AS_BUILD    = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false'
@@ -36,11 +38,11 @@ VCS = $(shell git rev-parse HEAD >/dev/null 2>&1 && echo auto || echo false)
 build: ## static binaries in bin/; PGO=off builds faster
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=$(VCS) -pgo=$(PGO) -o $(BIN)/ ./cmd/...
 
-run: build ## broker and bookie in one process on 127.0.0.1: 6650 (Pulsar), 8080 (HTTP); KAFKA=9092 adds Kafka's protocol
-	./$(BIN)/brokerd standalone --data $(RUN_DATA) --set bindAddress=127.0.0.1 --set advertisedAddress=localhost --set transactionCoordinatorEnabled=true --set objectStores=local=file://$(abspath $(RUN_DATA))-objects$(if $(KAFKA), --set kafkaListeners=PLAINTEXT://:$(KAFKA))
+run: build ## broker and bookie in one process on 127.0.0.1: 6650 (Pulsar), 8080 (HTTP); KAFKA=9092 adds Kafka's protocol, and its schema registry on 8081
+	./$(BIN)/brokerd standalone --data $(RUN_DATA) --set bindAddress=127.0.0.1 --set advertisedAddress=localhost --set transactionCoordinatorEnabled=true --set objectStores=local=file://$(abspath $(RUN_DATA))-objects$(if $(KAFKA), --set kafkaListeners=PLAINTEXT://:$(KAFKA))$(if $(SCHEMA_REGISTRY), --set schemaRegistryPort=$(SCHEMA_REGISTRY))
 
 cluster: build ## three bookies and two brokers on 127.0.0.1 to .5, until Ctrl-C; SECURE=1 adds TLS, tokens and authorization; takes KAFKA
-	KAFKA_LISTENER_PORT=$(KAFKA) ./deploy/cluster.sh
+	KAFKA_LISTENER_PORT=$(KAFKA) SCHEMA_REGISTRY_PORT=$(SCHEMA_REGISTRY) ./deploy/cluster.sh
 
 # For OTLP endpoints with https.
 CA_BUNDLE ?= $(firstword $(wildcard /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/cert.pem) /dev/null)

@@ -6,6 +6,7 @@
 #
 # SECURE=1 turns on TLS on every link, tokens and authorization. The brokers then listen on 6651 and 8443 instead.
 # KAFKA_LISTENER_PORT=9092 opens that port of the brokers for Kafka's clients; with SECURE=1 it speaks SASL_SSL.
+# SCHEMA_REGISTRY_PORT=8081 opens their schema registry; with SECURE=1 it speaks https.
 #
 # Other systems than Linux give lo only 127.0.0.1: add the others first (macOS: ifconfig lo0 alias 127.0.0.2).
 set -euo pipefail
@@ -18,6 +19,7 @@ mkdir -p "$DATA"
 secrets=
 kafka=${KAFKA_LISTENER_PORT:-}
 kafka_protocol=PLAINTEXT
+registry=${SCHEMA_REGISTRY_PORT:-}
 clients=pulsar://127.0.0.4:6650,127.0.0.5:6650
 if [ "${SECURE:-0}" != 0 ]; then
 	secrets=$DATA/secrets
@@ -48,11 +50,13 @@ done
 for n in 4 5; do
 	bin/brokerd run --set clusterName=geminga --set bookieClusterId=geminga --set bindAddress=127.0.0.$n --set gossipJoin=$join \
 		--set metadataStoreUrl=bookied:127.0.0.1:3181,127.0.0.2:3181,127.0.0.3:3181 ${secrets:+"--conf=$secrets/broker/broker.conf"} \
-		--set webSocketServiceEnabled=true --set transactionCoordinatorEnabled=true ${kafka:+"--set=kafkaListeners=$kafka_protocol://127.0.0.$n:$kafka"} &
+		--set webSocketServiceEnabled=true --set transactionCoordinatorEnabled=true ${kafka:+"--set=kafkaListeners=$kafka_protocol://127.0.0.$n:$kafka"} \
+		${registry:+"--set=schemaRegistryPort=$registry"} &
 	brokers+=($!)
 done
 echo "clients: $clients (ready when both brokers have said so); Ctrl-C stops all five"
 [ -z "$kafka" ] || echo "  Kafka's clients: 127.0.0.4:$kafka,127.0.0.5:$kafka ($kafka_protocol)"
+[ -z "$registry" ] || echo "  schema registry: http${secrets:+s}://127.0.0.4:$registry,http${secrets:+s}://127.0.0.5:$registry"
 if [ -n "$secrets" ]; then
 	printf -v files %q "$secrets/clients"
 	cat <<END

@@ -26,7 +26,8 @@
 //
 // The folders, by subject:
 //
-//	frontend    the protocols of clients, which do not know each other: pulsar, kafka, and on HTTP admin, websocket, restproducer, console
+//	frontend    the protocols of clients, which do not know each other: pulsar, kafka, and on HTTP admin, websocket, restproducer, console,
+//	            schemaregistry
 //	broker      the core that they share; its doc.go lists the parts
 //	messaging   topics and their logs; names, stored entries and frames; policies, schemas, compaction; Kafka's batches, offsets and readers;
 //	            a topic's part in transactions and replication; ledgers in object stores (archive), and when they go there (offload)

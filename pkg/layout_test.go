@@ -34,11 +34,14 @@ var layout = map[string]rules{
 		"archive cut gate jobs ledger ledgerlist manifest metadata metastore naming objectstore restore sharedlog tiering", true, true,
 	},
 	"broker/backup/cut": {
-		"archive cursor groupoffsets jobs ledger ledgerlist manifest metadata metastore naming schema statelog topic txnstate", false, true,
+		"archive cursor groupoffsets jobs ledger ledgerlist manifest metadata metastore naming schema statelog " +
+			"subjects topic txnstate", false, true,
 	},
 	"broker/backup/gate":     {"ledger metadata sharedlog versionedkey", false, true},
 	"broker/backup/manifest": {"archive ledger ledgerlist objectstore recordcodec", false, false},
-	"broker/backup/restore":  {"catalog cursor cut ledgerlist manifest metadata naming schema topic txnstate", false, false},
+	"broker/backup/restore": {
+		"catalog cursor cut ledgerlist manifest metadata naming schema subjects topic txnstate", false, false,
+	},
 	"broker/tiering": {
 		"archive jobs ledger ledgerlist metadata metastore objectstore offload policy sharedlog", false, true,
 	},
@@ -46,7 +49,8 @@ var layout = map[string]rules{
 	"broker/balance":  {"", false, false},
 	"broker/balancer": {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
 	"broker/catalog": {
-		"auth authz cursor jobs ledger lifecycle logerror managedledger metadata metastore naming policy schema topic", true, true,
+		"auth authz cursor jobs ledger lifecycle logerror managedledger metadata metastore naming policy schema " +
+			"schemabridge topic", true, true,
 	},
 	"broker/gateway":      {"auth authz client health naming origin pulsarpb", false, false},
 	"broker/groupoffsets": {"kafkareaders metadata", false, true},
@@ -84,8 +88,12 @@ var layout = map[string]rules{
 	"cli/doctor":   {"adminclient jobs monitor selfreport session terminal units", false, false},
 	"cli/groups":   {"adminclient session terminal units", false, false},
 	"cli/contexts": {"certs textfile", false, false},
-	"cli/manage":   {"adminclient configs contexts naming session terminal textfile units", true, false},
-	"cli/messages": {"adminclient brokers client naming pulsarpb schemacodec session terminal textfile units", true, true},
+	"cli/manage": {
+		"adminclient configs contexts naming protofile session terminal textfile units", true, false,
+	},
+	"cli/messages": {
+		"adminclient brokers client naming pulsarpb schemacodec schemaid session terminal textfile units", true, true,
+	},
 	"cli/migrate": {
 		"adminclient brokers contexts kafkaclient kafkamove migration registrycopy session terminal units", false, false,
 	},
@@ -97,9 +105,10 @@ var layout = map[string]rules{
 	"cli/units":    {"", false, false},
 
 	"frontend/admin": {
-		"auth authz backup balancer broker browse catalog checkup entryformat health inventory jobs kafkaadmin kafkagroups ledger " +
-			"lifecycle managedledger manifest naming offload origin overview ownership policy refusal replication replicator " +
-			"restore roster schema selfreport serving stats subscription textfile tiering topic topicstats transactions txn txnstate", true, false,
+		"auth authz backup balancer broker browse catalog checkup entryformat health inventory jobs kafkaadmin " +
+			"kafkagroups ledger lifecycle managedledger manifest naming offload origin overview ownership policy " +
+			"protofile refusal replication replicator restore roster schema selfreport serving stats subscription " +
+			"textfile tiering topic topicstats transactions txn txnstate", true, false,
 	},
 	"broker/transactions": {
 		"auth authz catalog jobs lifecycle metadata naming ownership recordcodec series sharedlog statelog txn txnstate " +
@@ -108,7 +117,7 @@ var layout = map[string]rules{
 	"broker/transactions/txnstate": {"recordcodec", false, false},
 
 	"frontend/admin/browse": {
-		"entryformat jobs kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec", true, false,
+		"entryformat jobs kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec schemaid", true, false,
 	},
 	"frontend/admin/inventory": {
 		"authz catalog jobs kafkareaders naming ownership schema serving stats topic topicstats", true, true,
@@ -118,9 +127,10 @@ var layout = map[string]rules{
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership roster stats", true, true},
 	"frontend/console":           {"health", false, false},
 	"frontend/kafka": {
-		"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin kafkabatch kafkareaders ledger " +
-			"lifecycle logerror metadata metastore naming offsetlog operate ownership policy refusal schema serving statelog topic " +
-			"kafkaimport topicconfig transactions txn txnbuffer txnstate", true, true,
+		"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin kafkabatch " +
+			"kafkaimport kafkareaders ledger lifecycle logerror metadata metastore naming offsetlog operate ownership " +
+			"policy refusal schema schemabridge serving statelog topic topicconfig transactions txn txnbuffer " +
+			"txnstate", true, true,
 	},
 	"frontend/kafka/coordinator": {
 		"authz backup group groupoffsets kafkareaders manifest metadata statelog versionedkey", true, true,
@@ -129,9 +139,9 @@ var layout = map[string]rules{
 	"frontend/kafka/operate":     {"auth authz catalog coordinator group kafkaadmin naming policy topicconfig", false, false},
 	"frontend/kafka/topicconfig": {"kafkabatch kafkaimport policy", false, false},
 	"frontend/pulsar": {
-		"auth authz broker catalog entryformat eventloop executor ingress keyshared ledger lifecycle logerror metadata metastore " +
-			"naming ownership peerclients protocol pulsarpb refusal replication schema serving statelog subscription topic tracing " +
-			"transactions txn txnstate", true, true,
+		"auth authz broker catalog entryformat eventloop executor ingress kafkabatch keyshared ledger lifecycle " +
+			"logerror metadata metastore naming ownership peerclients protocol pulsarpb refusal replication schema " +
+			"schemabridge serving statelog subscription topic tracing transactions txn txnstate", true, true,
 	},
 	"frontend/restproducer": {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
 	"frontend/websocket":    {"auth authz client gateway health naming pulsarpb", true, true},
@@ -141,7 +151,7 @@ var layout = map[string]rules{
 	"messaging/compaction":  {"entryformat kafkabatch ledger pulsarpb", false, false},
 	"messaging/entryformat": {"protoscan pulsarpb", false, false},
 	"messaging/idempotence": {"", false, false},
-	"messaging/kafkabatch":  {"entryformat protoscan pulsarpb", false, false},
+	"messaging/kafkabatch":  {"entryformat protoscan pulsarpb schemaid", false, false},
 	"messaging/kafkaimport": {"kafkabatch", false, false},
 	"messaging/managedledger": {
 		"cursor entrycache executor invariant ledger ledgerlist logerror metadata series sharedlog versionedkey", false, true,
@@ -162,7 +172,7 @@ var layout = map[string]rules{
 	"messaging/policy":                     {"schema", false, false},
 	"messaging/protocol":                   {"protoscan pulsarpb", false, false},
 	"messaging/replication":                {"entrycopy entryformat ledger protoscan pulsarpb", false, false},
-	"messaging/schema":                     {"metadata naming pulsarpb", false, true},
+	"messaging/schema":                     {"metadata naming pulsarpb schemaid", false, true},
 	"messaging/dedup": {
 		"bounds cursor entryformat ledger ledgerlist logerror managedledger metadata refusal", false, false,
 	},
@@ -182,7 +192,18 @@ var layout = map[string]rules{
 	},
 	"messaging/txn":         {"", false, false},
 	"messaging/txnbuffer":   {"ledger txn", false, true},
-	"messaging/schemacodec": {"pulsarpb textfile", false, false},
+	"messaging/schemacodec": {"pulsarpb schemaid textfile", false, false},
+
+	"broker/schemabridge": {
+		"kafkabatch metastore naming protofile schema schemacodec schemaid subjects", false, true,
+	},
+	"broker/subjects": {"jsondef metadata metastore naming protofile schema schemaid", false, true},
+	"frontend/schemaregistry": {
+		"auth authz metadata metastore origin schema schemabridge schemaid subjects textfile", false, false,
+	},
+	"messaging/jsondef":   {"", false, false},
+	"messaging/protofile": {"", false, false},
+	"messaging/schemaid":  {"", false, false},
 
 	"observe/health":    {"", true, false},
 	"observe/series":    {"", false, true},

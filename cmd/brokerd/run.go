@@ -169,6 +169,9 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if err := s.openWebPorts(); err != nil {
 		return err
 	}
+	if err := s.openSchemaRegistry(); err != nil {
+		return err
+	}
 	s.log.With("cluster", s.conf.Cluster).Info("brokerd listens", s.portsForLog()...)
 	ctx, s.stopBackground = context.WithCancel(ctx)
 	s.background.Go(func() { s.join(ctx, bookies) })

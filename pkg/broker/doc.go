@@ -6,6 +6,7 @@
 //	lifecycle   how far a shutdown has come; errors that pass by themselves
 //	metastore   blocking reads and writes of the metadata
 //	catalog     tenants, namespaces, partitions, policies, permissions, schemas
+//	subjects    the schemas of Kafka's clients; schemabridge joins them to those of topics
 //	ownership   who owns a bundle; lookups; addresses
 //	membership  which other brokers live, by gossip and by their ports
 //	roster      which brokers have left in order, and which are missing

@@ -1,6 +1,7 @@
 package brokerconf
 
 import (
+	"cmp"
 	_ "embed" // the list of Pulsar's settings
 	"errors"
 	"flag"
@@ -42,6 +43,7 @@ type Config struct {
 	Authorization  authorizationSettings
 	Options        broker.Options
 	Kafka          kafkaSettings
+	registry       registrySettings
 	WebSocket      webSocketSettings
 
 	advertised                     string
@@ -93,6 +95,7 @@ func (c *Config) register() *settings.Set {
 	c.registerTransactions(s)
 	c.backlog.register(s, &c.Options.Topic)
 	c.registerSchemas(s)
+	c.registry.register(s)
 	c.registerMetrics(s)
 	c.registerStorage(s)
 	c.registerStores(s)
@@ -219,7 +222,7 @@ func (c *Config) check() error {
 	if _, err := c.OriginGuard(); err != nil {
 		return err
 	}
-	if err := c.checkAuthorization(); err != nil {
+	if err := cmp.Or(c.checkAuthorization(), c.checkSchemaRegistry()); err != nil {
 		return err
 	}
 	if _, err := c.KafkaOptions(); err != nil {
@@ -278,6 +281,7 @@ func (c *Config) BrokerOptions() broker.Options {
 	o := c.Options
 	o.ClusterName = c.Cluster
 	o.Topic = noLimit(o.Topic)
+	o.Schemas.Registry = c.bridgeOptions()
 	o.Topic.Offsets = len(c.Kafka.Listeners) > 0
 	o.Ledger.MaxEntriesPerLedger = int64(c.maxEntries)
 	o.Ledger.MaxBytesPerLedger = int64(c.maxSizeMB) << 20

@@ -95,6 +95,9 @@ func (c *Catalog) deleteSchemaAndPolicies(ctx context.Context, name naming.Topic
 	if stored, err := c.StoredPartitions(ctx, name); err != nil || len(stored) > 0 {
 		return cmp.Or(err, c.revokeGrants(ctx, name))
 	}
+	if err := c.Schemas.Bridge.TopicDeleted(ctx, name); err != nil {
+		return err
+	}
 	if _, err := c.registry.Delete(ctx, schema.IDOf(name), true); err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/schema"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -79,7 +78,7 @@ type Namespaces struct {
 	config   *liveConfig
 	tenants  *Tenants
 	policies *policyWatch
-	registry *schema.Registry
+	schemas  *Schemas
 }
 
 func (n *Namespaces) namespace(ctx context.Context, ns naming.NamespaceName) (namespaceRecord, error) {

@@ -49,7 +49,10 @@ func (n *Namespaces) deleteMarked(ctx context.Context, ns naming.NamespaceName) 
 	if err := cmp.Or(err, n.checkEmpty(ctx, ns)); err != nil {
 		return err
 	}
-	if err := n.registry.DeleteNamespace(ctx, ns.Tenant, ns.Local()); err != nil {
+	if err := n.schemas.Bridge.TopicsDeleted(ctx, ns.String()); err != nil {
+		return err
+	}
+	if err := n.schemas.registry.DeleteNamespace(ctx, ns.Tenant, ns.Local()); err != nil {
 		return err
 	}
 	if err := n.deleteTopicPolicies(ctx, ns, r); err != nil {

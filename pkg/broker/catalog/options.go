@@ -6,6 +6,7 @@ import (
 
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
+	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/schema"
@@ -49,9 +50,11 @@ func New(o Options, meta *metastore.Store, life *lifecycle.State) *Catalog {
 	c := &Catalog{life: life.Context, meta: meta, config: config, policies: policies, registry: registry, isLoaded: o.IsLoaded}
 	c.Authorizer = &Authorizer{meta, config, policies}
 	c.Clusters = &Clusters{meta, o.ClusterName, o.OwnCluster, policies}
-	c.Tenants = &Tenants{meta, config, c.Clusters, policies, registry}
-	c.Namespaces = &Namespaces{meta, config, c.Tenants, policies, registry}
-	c.Schemas = &Schemas{registry, policies, c.Namespaces}
+	c.Schemas = &Schemas{registry: registry, policies: policies}
+	c.Schemas.Bridge = schemabridge.New(o.Schemas.Registry, meta, registry, c.Schemas.SchemaStrategy)
+	c.Tenants = &Tenants{meta, config, c.Clusters, policies, c.Schemas}
+	c.Namespaces = &Namespaces{meta, config, c.Tenants, policies, c.Schemas}
+	c.Schemas.namespaces = c.Namespaces
 	c.Lists = &TopicLists{meta, &o, c.Namespaces}
 	c.Policies = &Policies{meta, config, policies, c.Namespaces, c}
 	c.ForceDeleter = &ForceDeleter{life.Context, config, c.Tenants, c.Namespaces, c.Lists, c}
@@ -62,6 +65,7 @@ func New(o Options, meta *metastore.Store, life *lifecycle.State) *Catalog {
 // Follow watches tenants and policies until the broker closes. It calls changed with the keys of the records that have changed
 // (see PolicyKeys), and with nil when all may have.
 func (c *Catalog) Follow(changed func(keys []string)) {
+	c.Schemas.Bridge.Subjects.Follow(c.life)
 	for _, prefix := range []string{metadata.TenantsPrefix, metadata.NamespacesPrefix, metadata.TopicPoliciesPrefix} {
 		c.policies.follow(c.life, prefix, changed)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schema"
 )
@@ -15,6 +16,7 @@ type SchemaOptions struct {
 	Strategy           schema.Strategy // schemaCompatibilityStrategy
 	DisableAutoUpdate  bool            // isAllowAutoUpdateSchemaEnabled=false
 	ValidationEnforced bool            // isSchemaValidationEnforced
+	Registry           schemabridge.Options
 }
 
 // NoVersion is the version of a producer without a schema.
@@ -22,6 +24,8 @@ const NoVersion = -1
 
 // Schemas applies the policies of a topic to the schema registry.
 type Schemas struct {
+	Bridge *schemabridge.Bridge
+
 	registry   *schema.Registry
 	policies   *policyWatch
 	namespaces *Namespaces
@@ -50,6 +54,9 @@ func (s *Schemas) ReplicatorSchema(ctx context.Context, name naming.TopicName, d
 func (s *Schemas) versionOf(ctx context.Context, name naming.TopicName, declared *schema.Schema, replicator bool) (int64, error) {
 	registry, id := s.registry, schema.IDOf(name)
 	_, p, err := s.policies.policiesOf(ctx, name)
+	if err == nil {
+		err = s.Bridge.CatchUp(ctx, name)
+	}
 	switch {
 	case err != nil || declared == nil && (replicator || !*p.SchemaValidation):
 		return NoVersion, err
@@ -86,7 +93,10 @@ const (
 // came in between has registered its schema by now.
 func (s *Schemas) ConsumerSchema(ctx context.Context, name naming.TopicName, declared *schema.Schema, use TopicUsage) error {
 	_, p, err := s.policies.policiesOf(ctx, name)
-	if err != nil {
+	if err := cmp.Or(err, s.Bridge.CatchUp(ctx, name)); err != nil {
+		return err
+	}
+	if admitted, err := s.Bridge.AdmitsConsumer(ctx, name, declared); admitted || err != nil {
 		return err
 	}
 	switch err := s.registry.CheckConsumer(ctx, schema.IDOf(name), *declared, p.SchemaStrategy); {

@@ -19,7 +19,7 @@ var aString, aNumber = brokertest.Primitive(pulsarpb.Schema_String), brokertest.
 // The broker's settings hold until a namespace says otherwise, and that until a topic does.
 func TestSchemaPolicies(t *testing.T) {
 	brokertest.OnStage(t, func(o *brokertest.Options) {
-		o.Schemas = catalog.SchemaOptions{schema.AlwaysCompatible, true, true}
+		o.Schemas = catalog.SchemaOptions{Strategy: schema.AlwaysCompatible, DisableAutoUpdate: true, ValidationEnforced: true}
 	}, func(g *brokertest.Stage) {
 		d, ctx, n := g.Broker.Services(), g.T.Context(), brokertest.Parse(t, "t")
 		namespace := func(edit func(*policy.Policies)) {

@@ -12,7 +12,6 @@ import (
 
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schema"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -81,7 +80,7 @@ type Tenants struct {
 	config   *liveConfig
 	clusters *Clusters
 	policies *policyWatch
-	registry *schema.Registry
+	schemas  *Schemas
 }
 
 // ListTenants returns all tenants, sorted.
@@ -183,9 +182,9 @@ func (tn *Tenants) deleteSchemas(ctx context.Context, tenant string) error {
 		namespaces[nameBelow(prefix, head)] = true
 	}
 	for namespace := range namespaces {
-		err = cmp.Or(err, tn.registry.DeleteNamespace(ctx, tenant, namespace))
+		err = cmp.Or(err, tn.schemas.registry.DeleteNamespace(ctx, tenant, namespace))
 	}
-	return err
+	return cmp.Or(err, tn.schemas.Bridge.TopicsDeleted(ctx, tenant))
 }
 
 // ListNamespaces returns the namespaces of a tenant, sorted.

@@ -24,6 +24,9 @@ const (
 	maxSubscriptionName = 300 // with the topic's name it makes a metadata key
 )
 
+// VersionInRecords is the SchemaVersion of Kafka's producers on a topic that has a schema and enforces validation.
+const VersionInRecords = -2
+
 // ProducerRequest asks for a producer on a topic, which is opened and, if the policies allow it, created.
 // Kafka's producers create none: one must not bring back a topic that has just been deleted.
 type ProducerRequest struct {
@@ -117,7 +120,9 @@ func (p *Producer) checkSchema() {
 		p.register(false)
 		return
 	}
-	lt.checkSchema(schemaUseOf(declared, false), func(ctx context.Context) (int64, error) {
+	use, validatesRecords := schemaUseOf(declared, false), p.request.Kafka && records.Schemas.Bridge.Active()
+	use.kafka = validatesRecords
+	lt.checkSchema(use, func(ctx context.Context) (int64, error) {
 		if lt.orphaned {
 			if err := records.CheckNotOrphaned(ctx, lt.Name); err != nil {
 				return catalog.NoVersion, err
@@ -126,7 +131,11 @@ func (p *Producer) checkSchema() {
 		if p.Replicator {
 			return records.Schemas.ReplicatorSchema(ctx, lt.Name, declared)
 		}
-		return records.Schemas.ProducerSchema(ctx, lt.Name, declared)
+		version, err := records.Schemas.ProducerSchema(ctx, lt.Name, declared)
+		if validatesRecords && errors.Is(err, schema.ErrIncompatible) {
+			return VersionInRecords, nil
+		}
+		return version, err
 	}, p.done, func(version int64) {
 		p.SchemaVersion = version
 		p.register(false)

@@ -24,6 +24,7 @@ func (lt *Loaded) usage() catalog.TopicUsage {
 // schemaUse is a schema as a producer or a consumer has declared it.
 type schemaUse struct {
 	consumer bool
+	kafka    bool
 	kind     schema.Type
 	digest   [sha256.Size]byte
 }
@@ -32,7 +33,7 @@ func schemaUseOf(declared *schema.Schema, consumer bool) schemaUse {
 	if declared == nil {
 		return schemaUse{}
 	}
-	return schemaUse{consumer, declared.Type, sha256.Sum256(declared.Data)}
+	return schemaUse{consumer: consumer, kind: declared.Type, digest: sha256.Sum256(declared.Data)}
 }
 
 // checkSchema runs the check of a client's schema through runBlocking. If the metadata does not answer, a schema that this topic

@@ -28,7 +28,8 @@ const maxSchemaFile = 8 << 20
 func Schemas(s *session.Session) *cobra.Command {
 	add := schemaCommand(s, "add TOPIC [FILE]", "Add a version to a topic's schema", addSchema)
 	add.Long = "Adds the definition in the file, or with - that on standard input. A primitive type, such as string, needs none.\n" +
-		"Without --type the file ends in .avsc, or is one for pulsar-admin schemas upload, or what geminga schemas show -o json prints."
+		"Without --type the file ends in .avsc or .proto, or is one for pulsar-admin schemas upload,\n" +
+		"or what geminga schemas show -o json prints."
 	add.Example = "  geminga schemas add orders order.avsc\n  geminga schemas add names --type string"
 	return session.Group("schemas", "Show, add, check and delete the schemas of topics",
 		s.AdminCommand("list TOPIC", "List the versions of a topic's schema", listSchemas),
@@ -91,6 +92,7 @@ func schemaCommand(
 	s *session.Session, use, short string, run func(context.Context, session.Call, naming.TopicName, adminclient.Schema) error,
 ) *cobra.Command {
 	var kind string
+	var proto protoFlags
 	var encoding session.Encoding
 	cmd := s.AdminCommand(use, short, func(ctx context.Context, c session.Call) error {
 		topic, err := c.Topic(c.Args[0])
@@ -112,10 +114,17 @@ func schemaCommand(
 		if err != nil {
 			return session.Fail(session.Usage, err, "Give --type, such as avro, json or string.")
 		}
+		if schema.Type == "PROTOBUF_NATIVE" && !strings.HasPrefix(schema.Data, "{") {
+			schema.Data, err = proto.compile(ctx, c, path, schema.Data)
+			if err != nil {
+				return err
+			}
+		}
 		return session.HintOn(session.Conflict, run(ctx, c, topic, schema),
 			"Give new and removed fields a default, or change the rule with geminga policies set "+c.Args[0]+" schema-compatibility.")
 	})
 	encoding.AddFlag(cmd)
+	proto.add(cmd)
 	cmd.Flags().StringVarP(&kind, "type", "t", "",
 		"the schema's `TYPE`: avro, json, protobuf, protobuf-native, string, int64 and so on")
 	session.CompleteWith(cmd, "type", "avro", "json", "protobuf", "protobuf-native", "string", "boolean", "int32",
@@ -138,6 +147,8 @@ func parseSchema(kind, path string, text []byte) (adminclient.Schema, error) {
 		}, nil
 	case kind != "":
 		return adminclient.Schema{Type: kind, Data: string(text)}, nil
+	case strings.EqualFold(filepath.Ext(path), ".proto"):
+		return adminclient.Schema{Type: "PROTOBUF_NATIVE", Data: string(text)}, nil
 	case strings.EqualFold(filepath.Ext(path), ".avsc"):
 		return adminclient.Schema{Type: "AVRO", Data: string(text)}, nil
 	}

@@ -110,11 +110,17 @@ func finish(ctx context.Context, limit time.Duration, work func(context.Context)
 // closeTimeout is how long brokers get to confirm that a producer or reader is gone. They notice anyway when the connection ends.
 const closeTimeout = 2 * time.Second
 
-func codecOf(s *client.Schema) (*schemacodec.Codec, error) {
+// typeName is that of admin REST.
+func typeName(s *client.Schema) string {
 	name := strings.ToUpper(regexp.MustCompile(`([a-z])([A-Z])`).ReplaceAllString(s.Type.String(), "${1}_${2}"))
 	if s.Type == pulsarpb.Schema_Bool {
 		name = "BOOLEAN"
 	}
+	return name
+}
+
+func codecOf(s *client.Schema) (*schemacodec.Codec, error) {
+	name := typeName(s)
 	codec, err := schemacodec.New(schemacodec.Schema{Type: name, Data: s.Data, Properties: s.Properties})
 	if err != nil {
 		return nil, fmt.Errorf("the topic's %s schema: %w", name, err)

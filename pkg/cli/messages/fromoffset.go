@@ -179,7 +179,7 @@ func (r *offsetReader) addMessage(ctx context.Context, raw *adminclient.RawMessa
 // messageOf returns what a reader would have received.
 func messageOf(raw *adminclient.RawMessage) (*client.Message, error) {
 	m := &client.Message{
-		PublishTime: time.UnixMilli(raw.PublishTime), Producer: raw.Producer,
+		PublishTime: time.UnixMilli(raw.PublishTime), Producer: raw.Producer, ReplicatedFrom: raw.ReplicatedFrom,
 		SchemaVersion: *cmp.Or(raw.SchemaVersion, new(client.NoSchema)),
 		NullValue:     raw.Value.Encoding == schemacodec.AsNull, HasKey: raw.Key != nil,
 	}

@@ -40,6 +40,7 @@ type printer struct {
 
 	conn     connection
 	decoders map[int64]decoder // by the schema's version
+	marked   schemacodec.Marked
 	warned   bool
 	pending  bytes.Buffer
 }
@@ -84,6 +85,7 @@ func (p *printer) decoderOf(ctx context.Context, version int64) (decoder, error)
 type content struct {
 	key, value []byte
 	offset     *int64
+	schemaID   int
 	decoded    bool  // the value is JSON
 	undecoded  error // why it is not, though it has a schema
 }
@@ -127,6 +129,9 @@ func (p *printer) addAt(ctx context.Context, m *client.Message, offset int64) er
 		return err
 	}
 	c := d.decode(m)
+	if err := p.decodeMarked(ctx, m, &c); err != nil {
+		return err
+	}
 	if offset != noOffset {
 		c.offset = &offset
 	}
@@ -199,6 +204,7 @@ type jsonMessage struct {
 	Properties    map[string]string    `json:"properties,omitempty"`
 	Headers       []schemacodec.Header `json:"headers,omitempty"`
 	SchemaVersion *int64               `json:"schemaVersion,omitempty"`
+	SchemaID      int                  `json:"schemaId,omitempty"`
 	Encoding      string               `json:"encoding"`
 	Value         any                  `json:"value"`
 	Error         string               `json:"error,omitempty"`
@@ -207,7 +213,7 @@ type jsonMessage struct {
 func (p *printer) jsonOf(m *client.Message, c content) jsonMessage {
 	j := jsonMessage{Topic: p.conn.topic.Partitioned().String(), Partition: m.ID.Partition, ID: idOf(m.ID),
 		PublishTime: m.PublishTime.UTC(),
-		EventTime:   m.EventTime.UTC(), Producer: m.Producer, Offset: c.offset}
+		EventTime:   m.EventTime.UTC(), Producer: m.Producer, Offset: c.offset, SchemaID: c.schemaID}
 	j.Properties, j.Headers = schemacodec.ShowProperties(m.PropertyList)
 	if m.HasKey {
 		j.Key = new(string(c.key))

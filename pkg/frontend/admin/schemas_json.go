@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 
+	"geminga/pkg/messaging/protofile"
 	"geminga/pkg/messaging/schema"
 )
 
@@ -75,6 +76,10 @@ func readSchema(body io.Reader) (s schema.Schema, err error) {
 	switch s.Type {
 	case schema.Bytes: // the binary protocol has no number for it
 		s.Type = schema.None
+	case schema.ProtobufNative:
+		if text := bytes.TrimSpace(s.Data); !bytes.HasPrefix(text, []byte("{")) {
+			s.Data, err = nativeOf(string(text), s.Properties[messageProperty])
+		}
 	case schema.KeyValue:
 		var pair struct{ Key, Value json.RawMessage }
 		if json.Unmarshal(s.Data, &pair) != nil || pair.Key == nil || pair.Value == nil {
@@ -83,4 +88,18 @@ func readSchema(body io.Reader) (s schema.Schema, err error) {
 		s.Data = schema.JoinKeyValue(partData(pair.Key), partData(pair.Value))
 	}
 	return s, err
+}
+
+// messageProperty chooses the message of a schema that is uploaded as the text of a .proto file. Without it, that is the first.
+const messageProperty = "message"
+
+func nativeOf(text, message string) ([]byte, error) {
+	if len(text) > schema.MaxSize {
+		return nil, fmt.Errorf("%w: it has %d bytes, the limit is %d", schema.ErrInvalid, len(text), schema.MaxSize)
+	}
+	data, err := protofile.ToNative(protofile.Unnamed, text, message, nil)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", schema.ErrInvalid, schema.ProtobufNative, err)
+	}
+	return data, nil
 }

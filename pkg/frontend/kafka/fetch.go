@@ -111,6 +111,9 @@ func (p *fetchedPartition) begin(c *conn, r *partitionReader, err error) {
 	if r == nil {
 		return
 	}
+	if r.marker == nil {
+		r.marker = c.front.core.Catalog.Schemas.Bridge.NewMarker(r.loaded.Name)
+	}
 	if r.inDeletedTopic(p.offset) {
 		p.err = offsetlog.ErrOutOfRange
 	}
@@ -165,7 +168,7 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 			}
 			break
 		}
-		if !f.readOnce(p, max(1, room)) {
+		if !f.readOnce(ctx, p, max(1, room)) {
 			break
 		}
 	}
@@ -194,7 +197,7 @@ func (f *fetched) readEntries(p *fetchedPartition, room int) (got offsetlog.Fetc
 }
 
 // readOnce reports whether there may be more for which there is room.
-func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
+func (f *fetched) readOnce(ctx context.Context, p *fetchedPartition, room int) bool {
 	r := p.reader
 	got := f.readEntries(p, room)
 	defer got.Release()
@@ -202,7 +205,11 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 	for ; taken < len(got.Entries) && (taken == 0 || r.pause() == 0); taken++ {
 		entry := &got.Entries[taken]
 		verdict := r.loaded.Topic.Judge(entry.Payload.Data, entry.Position)
-		batch := batchOf(entry.Payload, verdict, p.committed)
+		batch, err := p.batchOf(ctx, entry.Payload, verdict)
+		if err != nil {
+			p.err = err
+			break
+		}
 		if len(batch.Data) == 0 || got.IsGap() {
 			f.pass(p, len(entry.Payload.Data))
 			continue
@@ -236,14 +243,15 @@ func (f *fetched) pass(p *fetchedPartition, bytes int) {
 }
 
 // batchOf converts an entry unless it is one of Kafka's, which clients hide themselves if need be. It may return nothing.
-func batchOf(entry ledger.Payload, verdict txnbuffer.Verdict, committed bool) ledger.Payload {
+func (p *fetchedPartition) batchOf(ctx context.Context, entry ledger.Payload, verdict txnbuffer.Verdict) (ledger.Payload, error) {
 	if batch, ok := kafkabatch.Stored(entry.Data); ok {
-		return ledger.Payload{Data: batch, Owner: entry.Owner}
+		return ledger.Payload{Data: batch, Owner: entry.Owner}, nil
 	}
-	if verdict == txnbuffer.Marker || verdict == txnbuffer.IsAborted && committed {
-		return ledger.Payload{}
+	if verdict == txnbuffer.Marker || verdict == txnbuffer.IsAborted && p.committed {
+		return ledger.Payload{}, nil
 	}
-	return ledger.Payload{Data: kafkabatch.AppendFetched(nil, entry.Data)}
+	batch, err := p.reader.marker.Fetched(ctx, entry.Data)
+	return ledger.Payload{Data: batch}, err
 }
 
 // await reports whether a partition has got more before the time is over. One whose topic has closed gets its error.

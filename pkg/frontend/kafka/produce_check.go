@@ -2,9 +2,13 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"math"
+	"sync"
 
+	"geminga/pkg/broker/schemabridge"
+	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/kafka/topicconfig"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/refusal"
@@ -23,7 +27,7 @@ type checkedBatch struct {
 	err error
 }
 
-// largeBatch is one that is checked on a goroutine.
+// largeBatch is one that is checked on a goroutine: for its size, or because it names a schema that may be new.
 type largeBatch struct {
 	place   int // in produceState.checked
 	records []byte
@@ -45,13 +49,14 @@ func (c *conn) checkBatches(root *eventloop.Root, p *produceRequest) bool {
 		var rules kafkabatch.Rules
 		if s := st.senderOf(p, name, index); s != nil {
 			rules = topicconfig.BatchRules(s.Loaded.Policies(), now)
+			rules.Validate = c.validatorOf(s)
 		}
 		var result checkedBatch
 		result.Checked, result.err = checker.Check(records, rules, max(0, budget))
 		budget -= result.Inflated
 		if refusal := c.refusalOf(p, &result.Header, records); refusal != nil {
 			result.err = refusal
-		} else if errors.Is(result.err, kafkabatch.ErrInflatesTooFar) {
+		} else if errors.Is(result.err, kafkabatch.ErrInflatesTooFar) || errors.Is(result.err, schemabridge.ErrUnregistered) {
 			large, budget = append(large, largeBatch{len(st.checked), records, rules}), 0
 		}
 		st.checked = append(st.checked, result)
@@ -64,6 +69,26 @@ func (c *conn) checkBatches(root *eventloop.Root, p *produceRequest) bool {
 	c.pause()
 	c.aside(func() { c.checkLarge(large) }, root.Release)
 	return false
+}
+
+// validatorOf returns nil unless the topic enforces schema validation.
+func (c *conn) validatorOf(s *sender) func(kafkabatch.Record) error {
+	bridge := c.front.core.Catalog.Schemas.Bridge
+	if !*s.Loaded.Policies().SchemaValidation || !bridge.Active() {
+		return nil
+	}
+	if s.validate == nil {
+		s.validate = bridge.Validator(s.Loaded.Name, s.SchemaVersion == serving.VersionInRecords)
+	}
+	return s.validate
+}
+
+// awaitSchemas blocks until the broker knows all that producers have registered.
+func (c *conn) awaitSchemas() error {
+	ctx, cancel := context.WithTimeout(c.ctx, metadataPatience)
+	defer cancel()
+	_, err := c.front.core.Catalog.Schemas.Bridge.Subjects.Fresh(ctx)
+	return err
 }
 
 // refusalOf returns why a batch is refused whatever its records are.
@@ -83,15 +108,27 @@ func (c *conn) refusalOf(p *produceRequest, h *kafkabatch.Header, records []byte
 func (c *conn) checkLarge(batches []largeBatch) {
 	checker := c.front.checkers.Get().(*kafkabatch.Checker)
 	defer c.front.checkers.Put(checker)
+	awaitSchemas := sync.OnceValue(c.awaitSchemas)
 	for _, b := range batches {
 		result := &c.produce.checked[b.place]
-		select {
-		case c.front.largeChecks <- struct{}{}:
-			result.Checked, result.err = checker.Check(b.records, b.rules, kafkabatch.MaxInflated)
-			<-c.front.largeChecks
-		case <-c.ctx.Done():
-			result.err = topic.ErrDropped
+		c.checkInTurn(checker, b, result)
+		if !errors.Is(result.err, schemabridge.ErrUnregistered) {
+			continue
 		}
+		result.err = awaitSchemas()
+		if result.err == nil {
+			c.checkInTurn(checker, b, result)
+		}
+	}
+}
+
+func (c *conn) checkInTurn(checker *kafkabatch.Checker, b largeBatch, result *checkedBatch) {
+	select {
+	case c.front.largeChecks <- struct{}{}:
+		result.Checked, result.err = checker.Check(b.records, b.rules, kafkabatch.MaxInflated)
+		<-c.front.largeChecks
+	case <-c.ctx.Done():
+		result.err = topic.ErrDropped
 	}
 }
 

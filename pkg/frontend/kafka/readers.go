@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/security/authz"
@@ -21,6 +22,7 @@ type partitionReader struct {
 	ahead     *offsetlog.Ahead
 	lastBatch int // the size of the last batch that it has read
 	reached   *reached
+	marker    *schemabridge.Marker
 }
 
 // reached is how far a connection has read a partition. It outlasts the partition's reader.

@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/authz"
 )
@@ -18,7 +19,8 @@ type sender struct {
 	key partitionKey
 	id  uint64
 
-	refused map[int64]refusedBatch // by producer id; see keepOrder
+	refused  map[int64]refusedBatch        // by producer id; see keepOrder
+	validate func(kafkabatch.Record) error // see validatorOf
 }
 
 // produceState is what a connection keeps for Produce. Loop-owned.

@@ -25,6 +25,9 @@ func handleGetSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
 	name, badName := naming.ParseTopicName(req.GetTopic())
 	ingress.AskMetadata(c.Conn, func(ctx context.Context) (schema.Stored, error) {
 		version, err := decodeVersion(req.SchemaVersion)
+		if badName == nil && version == schema.Latest {
+			err = c.server.catalog.Schemas.Bridge.CatchUp(ctx, name)
+		}
 		if err := cmp.Or(badName, err); err != nil {
 			return schema.Stored{}, err
 		}

@@ -43,6 +43,8 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.consumers = make(map[uint64]*consumer)
 	}
 	c.consumers[id] = k
+	declared := schemaOf(req.Schema)
+	k.translation.translator = c.server.catalog.Schemas.Bridge.NewTranslator(name, declared)
 	policy, ranges := keysOf(req)
 	c.server.topics.Subscribe(&serving.ConsumerRequest{
 		Request: subscription.Request{
@@ -54,7 +56,7 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 			Address: c.Remote, ClientVersion: c.clientVersion, Sink: &c.sink,
 		},
 		Topic: name, CreateTopic: req.GetForceTopicCreation(), Client: c, Host: c.Host(), Identity: c.identity,
-		Schema: schemaOf(req.Schema), AutoConsume: req.GetSchema().GetType() == pulsarpb.Schema_AutoConsume,
+		Schema: declared, AutoConsume: req.GetSchema().GetType() == pulsarpb.Schema_AutoConsume,
 		Replicated: req.GetReplicateSubscriptionState(),
 	}, func(admitted *serving.Consumer, err error) { c.Post(func() { k.opened(admitted, err) }) })
 	return nil
@@ -72,6 +74,7 @@ type consumer struct {
 	admitted     *serving.Consumer
 	loaded       *serving.Loaded
 	topic        *subscription.Consumer
+	translation  translation
 }
 
 // keysOf is how a Key_Shared consumer shares keys with others.

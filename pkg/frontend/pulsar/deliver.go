@@ -43,9 +43,14 @@ func (c *conn) deliver(d *delivery) {
 	data := d.Entry.Payload.Data
 	c.sink.queued.Add(-int64(len(data)))
 	k := c.consumers[d.consumer.ID]
-	if c.IsClosed || k == nil || k.topic != d.consumer || k.state == opening {
+	if c.IsClosed || k == nil || k.topic != d.consumer || k.state == opening || k.holdForTranslation(d) {
 		return
 	}
+	c.writeMessage(k, d)
+}
+
+func (c *conn) writeMessage(k *consumer, d *delivery) {
+	data := d.Entry.Payload.Data
 	if !c.brokerEntries {
 		data = entryformat.CutBrokerEntry(data)
 	}

@@ -22,6 +22,8 @@ type Rules struct {
 	// Recompresses says that records are stored in Codec, whichever the producer has used.
 	Recompresses bool
 	Codec        Codec
+	// Validate, if it is set, may refuse each record.
+	Validate func(Record) error
 }
 
 // Checked is the result of Checker.Check.
@@ -67,6 +69,9 @@ func (c *Checker) Check(batch []byte, rules Rules, limit int) (Checked, error) {
 	if err == nil {
 		err = rules.check(facts)
 	}
+	if err == nil && rules.Validate != nil {
+		err = rules.validate(&h, body)
+	}
 	checked.latest = facts.latest
 	if err == nil && recompress {
 		checked.replacement, err = recompressed(batch, body, rules.Codec)
@@ -82,6 +87,15 @@ func (r *Rules) check(facts recordFacts) error {
 		return ErrTimestamp
 	}
 	return nil
+}
+
+func (r *Rules) validate(h *Header, body []byte) (err error) {
+	_ = eachRecord(h, body, func(record Record) { // they are sound
+		if err == nil {
+			err = r.Validate(record)
+		}
+	})
+	return err
 }
 
 func recompressed(batch, body []byte, codec Codec) ([]byte, error) {

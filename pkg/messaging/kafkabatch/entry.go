@@ -114,12 +114,18 @@ func millis(t uint64) int64 { return int64(min(t, math.MaxInt64)) }
 
 // AppendFetched appends the batch that one of Kafka's consumers gets for an entry. It appends nothing for an entry without
 // offsets, for a marker of Pulsar's, and for a chunk that is part of a later record.
-func AppendFetched(dst, entry []byte) []byte {
+func AppendFetched(dst, entry []byte) []byte { return AppendMarked(dst, entry, nil) }
+
+// PrefixOf returns what is put in front of the value of one of Pulsar's messages.
+type PrefixOf func(value []byte) []byte
+
+// AppendMarked is AppendFetched for a topic whose records name their schema. prefixOf may be nil.
+func AppendMarked(dst, entry []byte, prefixOf PrefixOf) []byte {
 	if batch, ok := Stored(entry); ok {
 		return append(dst, batch...)
 	}
 	if info, ok := InfoOf(entry); ok {
-		return appendFromPulsar(dst, entry, info)
+		return appendFromPulsar(dst, entry, info, prefixOf)
 	}
 	return dst
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/schemaid"
 )
 
 // The headers of a record that holds an entry of Pulsar's as it is stored.
@@ -100,7 +101,9 @@ type batchBuilder struct {
 	out         []byte
 	header      Header
 	publishTime int64
-	record      []byte // scratch
+	record      []byte   // scratch
+	prefixOf    PrefixOf // may be nil
+	value       []byte   // scratch
 }
 
 func (b *batchBuilder) add(index int32, m *pulsarMessage, value []byte) {
@@ -116,6 +119,12 @@ func (b *batchBuilder) add(index int32, m *pulsarMessage, value []byte) {
 		value = nil
 	} else if value == nil {
 		value = []byte{}
+	}
+	if b.prefixOf != nil && value != nil && (Record{headers: m.headers}).Header(schemaid.ValueHeader) == nil {
+		if prefix := b.prefixOf(value); prefix != nil {
+			b.value = append(append(b.value[:0], prefix...), value...)
+			value = b.value
+		}
 	}
 	r := binary.AppendVarint(append(b.record[:0], 0), timestamp-h.FirstTimestamp)
 	r = binary.AppendVarint(r, int64(index))
@@ -160,13 +169,17 @@ func plainBody(meta *entryformat.Metadata, body []byte) ([]byte, error) {
 
 // appendFromPulsar appends the batch for an entry that InfoOf can read, or nothing for a marker and for a chunk that is part of a
 // later record.
-func appendFromPulsar(dst, entry []byte, info Info) []byte {
+func appendFromPulsar(dst, entry []byte, info Info, prefixOf PrefixOf) []byte {
 	var c chunk
 	if c.parse(entry) && c.meta.ChunkID < c.meta.Chunks-1 || c.meta.IsMarker {
 		return dst
 	}
-	out, err := appendConverted(dst, &c.section, &c.meta, info)
+	out, err := appendConverted(dst, &c, info, prefixOf)
 	if err != nil {
+		// A batch begins with a small number, which a deserializer would take for a mark. No schema has the id 0.
+		if _, looksMarked := schemaid.Find(nil, c.section.Body); looksMarked && prefixOf != nil {
+			c.section.Body = append(schemaid.Prefix(0, nil), c.section.Body...)
+		}
 		return appendUnconverted(dst, &c.section, info, err)
 	}
 	return out
@@ -182,12 +195,14 @@ func newBatchBuilder(dst []byte, size int, info Info) batchBuilder {
 	}
 }
 
-func appendConverted(dst []byte, section *entryformat.Section, meta *entryformat.Metadata, info Info) ([]byte, error) {
+func appendConverted(dst []byte, c *chunk, info Info, prefixOf PrefixOf) ([]byte, error) {
+	section, meta := &c.section, &c.meta
 	body, err := plainBody(meta, section.Body)
 	if err != nil {
 		return nil, err
 	}
 	b := newBatchBuilder(dst, len(body), info)
+	b.prefixOf = prefixOf
 	var whole pulsarMessage
 	switch {
 	case meta.Batch && b.addBatch(body):

@@ -18,6 +18,16 @@ type Record struct {
 	encoded []byte // all of the record
 }
 
+// Header returns the value of the last header of a name, or nil.
+func (r Record) Header(name string) (value []byte) {
+	for headers := (reader{b: r.headers}); len(headers.b) > 0; {
+		if n, v := headers.bytes(), headers.bytes(); string(n) == name {
+			value = v
+		}
+	}
+	return value
+}
+
 // Records calls visit for the records of a batch that has passed Check, in order. It may fail after some calls.
 func Records(batch []byte, visit func(Record)) error {
 	h := HeaderOf(batch)

@@ -31,6 +31,8 @@ type avroType struct {
 	element  *avroType // of an array or map
 	branches []*avroType
 	byLabel  map[string]*avroType // the branches
+
+	hasDefault bool // an enum has a symbol for those that it does not know
 }
 
 type avroField struct {

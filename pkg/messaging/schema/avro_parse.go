@@ -169,7 +169,7 @@ func (p *avroParser) symbols(t *avroType, o object) error {
 	if !ok {
 		return fmt.Errorf(`%s has no array "symbols"`, t)
 	}
-	t.symbols = map[string]bool{}
+	t.symbols, t.hasDefault = map[string]bool{}, is[string](o["default"])
 	for _, member := range list {
 		symbol, _ := member.(string)
 		if err := checkName(symbol); err != nil {

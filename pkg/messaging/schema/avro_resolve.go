@@ -29,6 +29,7 @@ type resolver struct {
 	records map[typePair]*recordMatch
 	leaves  map[[2]leaf]bool
 	strict  bool // about the defaults that the reader needs
+	exact   bool // the names of records and the symbols of enums count
 	steps   int
 	depth   int
 }
@@ -60,10 +61,12 @@ var (
 )
 
 func canRead(reader, writer *avroType, strict bool) error {
-	c := resolver{
-		renamed: map[string]string{}, named: map[string]*avroType{},
-		records: map[typePair]*recordMatch{}, leaves: map[[2]leaf]bool{}, strict: strict,
-	}
+	return (&resolver{strict: strict}).run(reader, writer)
+}
+
+func (c *resolver) run(reader, writer *avroType) error {
+	c.renamed, c.named = map[string]string{}, map[string]*avroType{}
+	c.records, c.leaves = map[typePair]*recordMatch{}, map[[2]leaf]bool{}
 	types, _ := reachable(reader)
 	for _, t := range types {
 		c.named[t.name] = t
@@ -116,6 +119,18 @@ func (c *resolver) check(r, w *avroType) error {
 	case !c.readsLeaf(r, w):
 		return fmt.Errorf("%s cannot be read as %s", w, r)
 	}
+	return c.checkSymbols(r, w)
+}
+
+func (c *resolver) checkSymbols(r, w *avroType) error {
+	if !c.exact || r.hasDefault || !c.spend(len(w.symbols)) {
+		return nil
+	}
+	for symbol := range w.symbols {
+		if !r.symbols[symbol] {
+			return fmt.Errorf("the reader's %s lacks the symbol %s, and has no default", r, symbol)
+		}
+	}
 	return nil
 }
 
@@ -133,8 +148,11 @@ func (c *resolver) checkUnion(r, w *avroType) error {
 	return nil
 }
 
-// checkRecord does not compare the names of the records, because Java does not.
+// checkRecord compares the names of the records only if it is exact, because Java's readers do not.
 func (c *resolver) checkRecord(r, w *avroType) error {
+	if c.exact && shortName(r.name) != shortName(c.label(w)) {
+		return fmt.Errorf("%s cannot be read as %s, which has no alias for it", w, r)
+	}
 	m := c.match(r, w)
 	if m.err != nil || m.checked {
 		return m.err

@@ -39,3 +39,11 @@ func rootMessage(data []byte) (string, error) {
 	}
 	return strings.TrimPrefix(file.GetPackage()+"."+path, "."), nil
 }
+
+// RootMessage returns the full name of the message of a valid ProtobufNative schema, and "" for any other.
+func (s Schema) RootMessage() (name string) {
+	if s.Type == ProtobufNative {
+		name, _ = rootMessage(s.Data)
+	}
+	return name
+}

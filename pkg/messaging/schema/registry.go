@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"geminga/pkg/messaging/schemaid"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -27,6 +28,7 @@ const (
 type Registry struct {
 	store    Store
 	observer Observer
+	peer     Peer // nil: none
 	// writers makes concurrent producers with the same new schema write it to the metadata only once.
 	writers keyedLock[ID]
 	// workers bounds parsing and comparing, which take many times a schema's size in memory.
@@ -55,9 +57,16 @@ func (r *Registry) Exists(ctx context.Context, id ID) (bool, error) {
 	return withHead(ctx, r, id, func(h head) (bool, error) { return h.Live(), nil })
 }
 
-// Get returns a live version, or the Latest.
+// Get returns a live version, the Latest, or what a schemaid.Version stands for.
 func (r *Registry) Get(ctx context.Context, id ID, version int64) (_ Stored, err error) {
+	if isGuarded(version) {
+		return withGuard(r.Get(ctx, id, version&^guardBit))
+	}
 	defer r.ended(id, RequestGet, time.Now(), &err)
+	if name, message, ok := schemaid.OfVersion(version); ok && r.peer != nil {
+		s, err := r.peer.Named(ctx, name, message)
+		return Stored{Schema: s, Version: version}, err
+	}
 	return withHead(ctx, r, id, func(h head) (Stored, error) {
 		if version == Latest {
 			return r.stored(ctx, h, h.Next-1)
@@ -102,6 +111,10 @@ func (r *Registry) Find(ctx context.Context, id ID, s Schema) (_ int64, err erro
 // Register returns the live version that is equal to s. If there is none and the strategy allows s, it adds one.
 func (r *Registry) Register(ctx context.Context, id ID, s Schema, strategy Strategy) (_ int64, err error) {
 	defer r.ended(id, RequestPut, time.Now(), &err)
+	return r.register(ctx, id, s.withoutOrigin(), strategy, r.peer)
+}
+
+func (r *Registry) register(ctx context.Context, id ID, s Schema, strategy Strategy, peer Peer) (int64, error) {
 	c, err := r.validate(ctx, s)
 	if err != nil {
 		return 0, err
@@ -119,6 +132,11 @@ func (r *Registry) Register(ctx context.Context, id ID, s Schema, strategy Strat
 	return withHead(ctx, r, id, func(h head) (int64, error) {
 		if version, err := r.admit(ctx, h, c, strategy); !errors.Is(err, ErrNotFound) {
 			return version, err
+		}
+		if peer != nil {
+			if err := peer.Adding(ctx, id, s, !h.Live()); err != nil {
+				return 0, err
+			}
 		}
 		return h.Next, r.add(ctx, h, c)
 	})

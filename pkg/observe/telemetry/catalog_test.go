@@ -19,12 +19,15 @@ import (
 	"geminga/pkg/broker/gateway"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/roster"
+	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/tiering"
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/frontend/restproducer"
+	"geminga/pkg/frontend/schemaregistry"
 	"geminga/pkg/frontend/websocket"
+	"geminga/pkg/messaging/schema"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/security/certs"
 	"geminga/pkg/storage/bookie"
@@ -170,6 +173,8 @@ func catalog(t *testing.T) []catalogSection {
 		_, err = restproducer.New(nil, p)
 		succeeds(t, err)
 		_, err = roster.New(roster.Env{Live: func() []ownership.Member { return []ownership.Member{{ID: "b"}} }, MeterProvider: p})
+		bridge := schemabridge.New(schemabridge.Options{}, nil, schema.NewRegistry(nil), nil)
+		_, err = schemaregistry.New(schemaregistry.Options{Bridge: bridge, MeterProvider: p})
 		succeeds(t, err)
 	})
 	sections := []catalogSection{{"## brokerd\n\n### Always", append(ofBroker, known...)}}

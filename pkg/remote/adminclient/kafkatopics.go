@@ -72,6 +72,8 @@ type RawMessage struct {
 	Headers       json.RawMessage // all properties, if the map leaves something out
 	SchemaVersion *int64
 	Encrypted     bool
+
+	ReplicatedFrom string
 }
 
 // RawData is a key or a value.

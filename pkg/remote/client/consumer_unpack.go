@@ -137,7 +137,7 @@ func (e *entry) unpack(from start) (*unpacked, error) {
 		Key: meta.GetPartitionKey(), HasKey: meta.PartitionKey != nil, KeyBase64: meta.GetPartitionKeyB64Encoded(),
 		PublishTime: timeOf(meta.GetPublishTime()), EventTime: timeOf(meta.GetEventTime()), Producer: meta.GetProducerName(),
 		SequenceID: int64(meta.GetSequenceId()), SchemaVersion: decodeVersion(meta.SchemaVersion), Redeliveries: e.redeliveries,
-		PropertyList: meta.Properties,
+		PropertyList: meta.Properties, ReplicatedFrom: meta.GetReplicatedFrom(),
 	}}
 	if len(e.earlierChunks) > 0 {
 		u.ID.FirstChunk = new(e.earlierChunks[0])

@@ -131,7 +131,9 @@ type Message struct {
 	Producer      string
 	SequenceID    int64
 	SchemaVersion int64
-	Redeliveries  int
+	// ReplicatedFrom is the cluster that it was published in, if that is another.
+	ReplicatedFrom string
+	Redeliveries   int
 
 	// Encryption is the metadata of an encrypted entry. Payload is then as it is stored: perhaps a batch, perhaps compressed.
 	Encryption *pulsarpb.MessageMetadata

@@ -30,6 +30,7 @@ import (
 //	/schemas/<tenant>/<namespace>/<topic>             which versions of the topic's schema are live, and their series
 //	/schemaversions/<series>/<version>                binary: one version of a schema
 //	/schemaindex/<series>/<fingerprint>               decimal text: the version that has this fingerprint
+//	/registry/…                                       the schemas of Kafka's clients; see package subjects
 //	/kafka/nodes/<broker>                             its node id and the addresses of its Kafka listeners
 //	/leftovers/<ledger>                               ledgers of a deleted topic that are still to be deleted
 //	/listeners/<service URL>                          a broker's advertisedListeners: their service URLs by name

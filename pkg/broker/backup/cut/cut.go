@@ -15,6 +15,7 @@ import (
 	"geminga/pkg/broker/backup/manifest"
 	"geminga/pkg/broker/groupoffsets"
 	"geminga/pkg/broker/metastore"
+	"geminga/pkg/broker/subjects"
 	"geminga/pkg/messaging/archive"
 	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/managedledger/ledgerlist"
@@ -96,7 +97,7 @@ func (c *Cutter) Describe(ctx context.Context, k *Cut) (_ *manifest.Manifest, wa
 			m.Records[key] = item.Value
 		}
 	}
-	if err := c.addNewSchemas(ctx, m); err != nil {
+	if err := cmp.Or(c.addNewSchemas(ctx, m), subjects.AddNewer(ctx, c.Metadata, m.Records)); err != nil {
 		return nil, nil, err
 	}
 	outcomes, err := c.outcomes(ctx, k.coordinators, m)

@@ -13,6 +13,7 @@ import (
 
 	"geminga/pkg/broker/backup/cut"
 	"geminga/pkg/broker/backup/manifest"
+	"geminga/pkg/broker/subjects"
 	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/naming"
@@ -82,7 +83,7 @@ func New(in *Input) (*Plan, error) {
 	}
 	p.raiseLedgerCounter()
 	for _, step := range []func([]*wholeTopic) error{
-		p.checkEmpty, p.addTenants, p.addNamespaces, p.addOthers, p.addTopics, p.addLogs,
+		p.checkEmpty, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addTopics, p.addLogs,
 	} {
 		if err := step(topics); err != nil {
 			return nil, err
@@ -225,6 +226,7 @@ func (p *planner) addOthers([]*wholeTopic) error {
 	known := []string{
 		metadata.TenantsPrefix, metadata.NamespacesPrefix, metadata.PartitionedPrefix, metadata.CursorsPrefix, metadata.DedupPrefix,
 		metadata.TopicPoliciesPrefix, metadata.SchemasPrefix, metadata.SchemaVersionsPrefix, metadata.SchemaIndexPrefix,
+		subjects.Prefix,
 	}
 	if !p.WithReplication {
 		known = append(known, metadata.ClustersPrefix)

@@ -17,23 +17,25 @@ import (
 
 // Message is a message as it is shown. Numbers that can exceed 53 bits are strings.
 type Message struct {
-	ID            string               `json:"id"`
-	Partition     int                  `json:"partition"`
-	PublishTime   int64                `json:"publishTime"`
-	EventTime     int64                `json:"eventTime,omitempty"`
-	DeliverAt     int64                `json:"deliverAt,omitempty"`
-	Producer      string               `json:"producer"`
-	SequenceID    string               `json:"sequenceId"`
-	Offset        string               `json:"offset,omitempty"`
-	Key           *schemacodec.Data    `json:"key,omitempty"`
-	Value         schemacodec.Data     `json:"value"`
-	Properties    map[string]string    `json:"properties"`
-	Headers       []schemacodec.Header `json:"headers,omitempty"` // only if Properties leaves something out
-	SchemaVersion *int64               `json:"schemaVersion,omitempty"`
-	SchemaType    string               `json:"schemaType,omitempty"`
-	SchemaGuessed bool                 `json:"schemaGuessed,omitempty"` // the message names no version
-	Chunks        int32                `json:"chunks,omitempty"`
-	Encrypted     bool                 `json:"encrypted,omitempty"`
+	ID             string               `json:"id"`
+	Partition      int                  `json:"partition"`
+	PublishTime    int64                `json:"publishTime"`
+	EventTime      int64                `json:"eventTime,omitempty"`
+	DeliverAt      int64                `json:"deliverAt,omitempty"`
+	Producer       string               `json:"producer"`
+	SequenceID     string               `json:"sequenceId"`
+	Offset         string               `json:"offset,omitempty"`
+	Key            *schemacodec.Data    `json:"key,omitempty"`
+	Value          schemacodec.Data     `json:"value"`
+	Properties     map[string]string    `json:"properties"`
+	Headers        []schemacodec.Header `json:"headers,omitempty"` // only if Properties leaves something out
+	SchemaVersion  *int64               `json:"schemaVersion,omitempty"`
+	SchemaType     string               `json:"schemaType,omitempty"`
+	SchemaGuessed  bool                 `json:"schemaGuessed,omitempty"` // the message names no version
+	SchemaID       int                  `json:"schemaId,omitempty"`      // in the registry of Kafka's clients
+	ReplicatedFrom string               `json:"replicatedFrom,omitempty"`
+	Chunks         int32                `json:"chunks,omitempty"`
+	Encrypted      bool                 `json:"encrypted,omitempty"`
 }
 
 // describe returns all of a message but its key and value.
@@ -43,7 +45,7 @@ func describe(u *unpacked, at Place, single *pulsarpb.SingleMessageMetadata) Mes
 		EventTime: int64(single.GetEventTime()),
 		DeliverAt: u.meta.GetDeliverAtTime(), Producer: u.meta.GetProducerName(),
 		SequenceID: strconv.FormatInt(int64(single.GetSequenceId()), 10),
-		Encrypted:  len(u.meta.EncryptionKeys) > 0,
+		Encrypted:  len(u.meta.EncryptionKeys) > 0, ReplicatedFrom: u.meta.GetReplicatedFrom(),
 	}
 	if u.starts != nil {
 		m.ID = at.String()
@@ -85,6 +87,9 @@ func (m *Message) contains(text string, raw schemacodec.Message) bool {
 			return true
 		}
 	}
+	if m.Key != nil && m.Key.Encoding == schemacodec.AsJSON && in(m.Key.Data) {
+		return true
+	}
 	if m.Value.Encoding == schemacodec.AsBase64 {
 		return in(string(raw.Key)) || in(string(raw.Value))
 	}
@@ -97,6 +102,7 @@ type decoders struct {
 	byVersion map[int64]decoder
 	newest    *int64 // nil: not read yet; -1: the topic has no schema
 	off       bool   // values are shown as they are stored
+	marked    schemacodec.Marked
 }
 
 type decoder struct {

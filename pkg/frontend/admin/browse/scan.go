@@ -75,7 +75,7 @@ func (p Partition) Scan(ctx context.Context, q *Query) (*Scanned, error) {
 		}
 		s := &scan{
 			query: q, text: strings.ToLower(q.text), log: newStoredLog(view), until: time.Now().Add(maxScanTime),
-			decoders: decoders{get: p.Schema, byVersion: map[int64]decoder{}, off: q.raw},
+			decoders: decoders{get: p.Schema, byVersion: map[int64]decoder{}, off: q.raw, marked: schemacodec.Marked{Get: p.registered}},
 		}
 		if err := s.run(ctx, from); err == nil || !view.Outdated() || attempt == scanAttempts {
 			return &s.Scanned, err
@@ -184,12 +184,18 @@ func (s *scan) scanMessage(ctx context.Context, u *unpacked, from Place, index i
 	if err := s.decoders.decode(ctx, &m, raw, u.fault); err != nil {
 		return err
 	}
+	if err := s.decoders.decodeMarked(ctx, &m, raw, single.Properties); err != nil {
+		return err
+	}
 	s.Bytes += len(m.Value.Data) + proto.Size(single)
 	if s.text != "" && !m.contains(s.text, raw) {
 		return nil
 	}
 	m.Value = m.Value.Cut(s.query.maxValueBytes)
-	if raw.Key != nil {
+	if m.Key != nil {
+		s.Bytes += len(m.Key.Data)
+		m.Key = new(m.Key.Cut(s.query.maxValueBytes))
+	} else if raw.Key != nil {
 		m.Key = new(schemacodec.Show(raw.Key, s.query.maxValueBytes))
 	}
 	s.Found = append(s.Found, Found{m, from})

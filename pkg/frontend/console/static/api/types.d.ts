@@ -224,6 +224,7 @@ export interface Message {
   headers?: Header[];
   schemaVersion?: number;
   schemaType?: string;
+  schemaId?: number;
   chunks?: number;
   encrypted?: boolean;
 }

@@ -68,6 +68,7 @@ export function messageDetail(topic, m) {
     ['Event time', m.eventTime ? exactTime(m.eventTime) : ''],
     ['Deliver at', m.deliverAt ? exactTime(m.deliverAt) : ''],
     ['Schema', m.schemaType && h('a', { href: links.topic(topic.full, 'schema', { version: m.schemaVersion }) }, m.schemaType, m.schemaVersion !== undefined && `, version ${m.schemaVersion}`)],
+    ['Id in the schema registry', m.schemaId],
     ['Chunks', m.chunks],
     ['Producer', m.producer && h('bdi', {}, m.producer)],
   ]);

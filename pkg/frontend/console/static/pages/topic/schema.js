@@ -7,7 +7,7 @@ import { setQuery } from '../../lib/links.js';
 import { baseOf } from '../../lib/names.js';
 import { code } from '../../ui/code.js';
 import { confirmAction, formDialog } from '../../ui/dialog.js';
-import { field, select, textArea } from '../../ui/form.js';
+import { field, input, select, textArea } from '../../ui/form.js';
 import { badge, button, card, empty, facts, loading, muted } from '../../ui/parts.js';
 
 /** @import { Schema } from '../../api/types.js' */
@@ -28,10 +28,12 @@ function add(topic, newest, done) {
     fields: [
       field('Type', select('type', newest && !types.includes(newest.type) ? [newest.type, ...types] : types, newest?.type)),
       field('Definition', textArea('schema', indent(newest?.data ?? ''), { rows: 16, placeholder: indent(sample) }),
-        'For AVRO and JSON an Avro schema; nothing for a plain type. The broker checks that it is compatible with earlier versions.'),
+        'For AVRO and JSON an Avro schema; for PROTOBUF_NATIVE the text of a .proto file; nothing for a plain type. It must be compatible with earlier versions.'),
+      field('Protobuf message', input('message', { value: newest?.properties?.message ?? '' }), 'Which message of a .proto file the topic holds; by default the first.'),
     ],
     async submit(values) {
-      const properties = newest?.type === values('type') ? newest.properties : {};
+      const properties = { ...(newest?.type === values('type') ? newest.properties : {}) };
+      if (values('type') === 'PROTOBUF_NATIVE') properties.message = values('message').trim();
       await change('POST', `${paths.schema(topic)}/schema`, { type: values('type'), schema: values('schema').trim(), properties });
       return 'The schema is registered.';
     },

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"fmt"
+
+	"geminga/pkg/frontend/schemaregistry"
+	"geminga/pkg/observe/health"
+)
+
+// openSchemaRegistry opens schemaRegistryPort, if that is set.
+func (s *server) openSchemaRegistry() error {
+	address, secure := s.conf.SchemaRegistryAddress()
+	if address == "" {
+		return nil
+	}
+	h, err := schemaregistry.New(schemaregistry.Options{
+		Bridge: s.broker.Catalog.Schemas.Bridge, Authenticator: s.authenticator, Authorizer: s.broker.Catalog.Authorizer,
+		Origins: s.origins, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
+	})
+	if err != nil {
+		return err
+	}
+	o := health.Options{Address: address, Logger: s.log}
+	if secure {
+		o.TLS, o.VerifyClient = s.portTLS(&s.conf.TLS.Web), s.serverCerts.VerifyClient
+	}
+	port, err := health.Serve(o, h, nil)
+	if err != nil {
+		return fmt.Errorf("schemaRegistryPort: %w", err)
+	}
+	s.webPorts = append(s.webPorts, port)
+	s.log.Info("the schema registry listens", "address", port.Addr().String(), "tls", secure)
+	return nil
+}

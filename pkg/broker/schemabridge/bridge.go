@@ -1,0 +1,97 @@
+package schemabridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"geminga/pkg/broker/metastore"
+	"geminga/pkg/broker/subjects"
+	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/schemaid"
+)
+
+// Options are the broker's settings.
+type Options struct {
+	Enabled   bool                 // the broker serves the registry, so a topic's first schema makes a subject
+	Namespace naming.NamespaceName // of the topics that Kafka's clients name without one
+}
+
+// StrategyOf returns the strategy in force for a topic, or an error that does not pass if it has no namespace.
+type StrategyOf func(context.Context, naming.TopicName) (schema.Strategy, error)
+
+// Bridge joins the two registries. Any goroutine may call it, and the methods with a context block.
+type Bridge struct {
+	Subjects *subjects.Registry
+
+	topics   *schema.Registry
+	strategy StrategyOf
+	enabled  bool
+	forms    formCache
+}
+
+// New must be called before the registry of the topics is used.
+func New(o Options, meta *metastore.Store, topics *schema.Registry, strategy StrategyOf) *Bridge {
+	b := &Bridge{Subjects: subjects.New(meta, o.Namespace), topics: topics, strategy: strategy, enabled: o.Enabled}
+	topics.Join(b)
+	return b
+}
+
+// Active is false in a cluster that has never used the registry. Then nothing here reads it.
+func (b *Bridge) Active() bool { return b.enabled || b.Subjects.Cached().Size.Versions > 0 }
+
+// newest returns the last live version of a topic's subjects, or nil.
+func newest(s *subjects.State, names []string) *subjects.Version {
+	for _, name := range names {
+		if v := s.Newest(name); v != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+// wholeTopic returns the one name for all that share a schema.
+func wholeTopic(id schema.ID) naming.TopicName {
+	return naming.TopicName{Domain: naming.Persistent, Tenant: id.Tenant, Namespace: id.Namespace, Local: id.Topic, Partition: -1}
+}
+
+// TopicDeleted hides the subject that was made for the topic's schema.
+func (b *Bridge) TopicDeleted(ctx context.Context, topic naming.TopicName) error {
+	if !b.Active() {
+		return nil
+	}
+	return b.Subjects.HideTopic(ctx, wholeTopic(schema.IDOf(topic)))
+}
+
+// TopicsDeleted removes the subjects of a tenant or a namespace.
+func (b *Bridge) TopicsDeleted(ctx context.Context, tenantOrNamespace string) error {
+	if !b.Active() {
+		return nil
+	}
+	return b.Subjects.DeleteTopics(ctx, tenantOrNamespace)
+}
+
+// ErrUnregistered refuses a batch. It is final only after Subjects.Fresh.
+var ErrUnregistered = fmt.Errorf("%w: schema validation is enforced, and a record's value names no version of the topic's subject",
+	kafkabatch.ErrInvalid)
+
+// Validator returns the check of Kafka's records for a topic that enforces validation. It does not block. As with Pulsar's
+// producers, it checks which schema is named, and not the value. hasSchema says that the topic has versions.
+func (b *Bridge) Validator(topic naming.TopicName, hasSchema bool) func(kafkabatch.Record) error {
+	names := b.Subjects.ValueSubjects(topic)
+	return func(r kafkabatch.Record) error {
+		s := b.Subjects.Cached()
+		mark, _ := schemaid.Find(r.Header(schemaid.ValueHeader), r.Value)
+		if r.Value == nil || s.IsLiveIn(mark.Name, names) || !hasSchema && newest(s, names) == nil {
+			return nil
+		}
+		return ErrUnregistered
+	}
+}
+
+func isAny(err error, kinds ...error) bool {
+	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
+}

@@ -1,0 +1,161 @@
+package schemabridge
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"geminga/pkg/broker/metastore"
+	"geminga/pkg/broker/subjects"
+	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/schemacodec"
+	"geminga/pkg/messaging/schemaid"
+)
+
+// Marker converts Pulsar's entries for one of Kafka's consumers of a partition. It is for one goroutine at a time.
+type Marker struct {
+	history
+	names   []string
+	highest int64 // of the versions that entries have named
+	began   time.Time
+	state   *subjects.State
+	subject *subjects.Version // the newest
+}
+
+// NewMarker does not block.
+func (b *Bridge) NewMarker(topic naming.TopicName) *Marker {
+	return &Marker{
+		history: history{bridge: b, id: schema.IDOf(topic)}, names: b.Subjects.ValueSubjects(topic), highest: kafkabatch.NoVersion - 1,
+	}
+}
+
+// Fetched is kafkabatch.AppendFetched with marks. It fails, rather than leave one out, while the metadata does not answer.
+func (m *Marker) Fetched(ctx context.Context, entry []byte) (batch []byte, err error) {
+	if !m.bridge.Active() {
+		return kafkabatch.AppendFetched(nil, entry), nil
+	}
+	number, isNew := kafkabatch.SchemaVersion(entry), false
+	if number > m.highest { // the subject may be as new
+		if _, err := m.bridge.Subjects.Recent(ctx); err != nil {
+			return nil, err
+		}
+		m.highest, isNew = number, true
+	}
+	m.use(m.bridge.Subjects.Cached(), isNew)
+	if m.subject == nil {
+		return kafkabatch.AppendFetched(nil, entry), nil
+	}
+	m.began = time.Now()
+	if err := m.refresh(ctx); err != nil {
+		return nil, err
+	}
+	batch = kafkabatch.AppendMarked(nil, entry, func(value []byte) (prefix []byte) {
+		if err == nil {
+			prefix, err = m.prefixOf(ctx, number, value)
+		}
+		return prefix
+	})
+	return batch, err
+}
+
+// use forgets the ids that have been deleted, and the versions if there may be more.
+func (m *Marker) use(s *subjects.State, outdated bool) {
+	if s != m.state {
+		for _, v := range m.versions {
+			mark, _ := schemaid.Find(nil, v.prefix)
+			v.marked = v.marked && (v.prefix == nil || s.Schema(mark.Name) != nil)
+		}
+		before := m.subject
+		m.state, m.subject = s, newest(s, m.names)
+		outdated = outdated || m.subject != before
+	}
+	if outdated && !m.read.IsZero() {
+		m.read = m.read.Add(-historyAge)
+	}
+}
+
+func (m *Marker) prefixOf(ctx context.Context, number int64, value []byte) ([]byte, error) {
+	if number == kafkabatch.NoVersion {
+		return m.guess(ctx, value)
+	}
+	v := m.numbered(number)
+	deleted := len(m.versions) > 0 && number < m.versions[0].Version
+	if (v == nil && !deleted || v != nil && v.form().misfits(value)) && m.read.Before(m.began) {
+		if err := m.reload(ctx); err != nil {
+			return nil, err
+		}
+		v = m.numbered(number)
+	}
+	switch {
+	case m.isMarked(value) && (v == nil || !v.form().fits(value)): // an application has passed it on
+		return nil, nil
+	case v == nil || v.form().misfits(value):
+		return noSchema(value), nil
+	}
+	return m.prefixOfVersion(ctx, v, value)
+}
+
+func (m *Marker) isMarked(value []byte) bool {
+	mark, ok := schemaid.Find(nil, value)
+	return ok && m.state.IsLiveIn(mark.Name, m.names)
+}
+
+// noSchema marks a value with the id 0, which no schema has, if a deserializer would take its first bytes for a mark.
+func noSchema(value []byte) []byte {
+	if _, ok := schemaid.Find(nil, value); ok {
+		return schemaid.Prefix(0, nil)
+	}
+	return nil
+}
+
+func (m *Marker) prefixOfVersion(ctx context.Context, v *version, value []byte) (_ []byte, err error) {
+	if !v.marked {
+		ctx, cancel := context.WithTimeout(ctx, 2*metastore.Timeout)
+		defer cancel()
+		e := export{Bridge: m.bridge, topic: wholeTopic(m.id), subject: m.subject.Subject, hidden: true}
+		v.prefix, err = e.run(ctx, v.Schema)
+		if err := passing(err); err != nil {
+			return nil, err
+		}
+		v.marked = true
+	}
+	if v.prefix == nil && v.Type == schema.Avro {
+		return noSchema(value), nil
+	}
+	return v.prefix, nil
+}
+
+// guess is for a message that names no version, as those of the Go client without batching. It takes the newest version that
+// fits, unless another would read other values.
+func (m *Marker) guess(ctx context.Context, value []byte) ([]byte, error) {
+	if m.state.SchemaOf(m.subject).Type == subjects.JSON && json.Valid(value) {
+		return schemaid.Prefix(m.subject.ID, nil), nil
+	}
+	fits := func(v *version) bool { return v.form().fits(value) }
+	chosen := m.find(fits)
+	if chosen == nil && m.read.Before(m.began) && !m.isMarked(value) && time.Since(m.failed) > outagePause {
+		if err := m.reload(ctx); err != nil {
+			return nil, err
+		}
+		chosen = m.find(fits)
+	}
+	if chosen == nil {
+		return nil, nil
+	}
+	disagrees := func(v *version) bool { return v != chosen && fits(v) && !readAlike(v.form(), chosen.form(), value) }
+	if m.isMarked(value) || chosen.Type == schema.Avro && slices.ContainsFunc(m.versions, disagrees) {
+		return noSchema(value), nil
+	}
+	return m.prefixOfVersion(ctx, chosen, value)
+}
+
+func readAlike(a, b *form, value []byte) bool {
+	one, badOne := a.codec.Decode(schemacodec.Message{Value: value})
+	other, badOther := b.codec.Decode(schemacodec.Message{Value: value})
+	return cmp.Or(badOne, badOther) == nil && bytes.Equal(one, other)
+}

@@ -1,0 +1,71 @@
+package subjects
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// direction is one comparison of a candidate.
+type direction struct {
+	old      *Schema
+	backward bool // the candidate reads
+}
+
+// Check says why the subject's level does not allow the candidate as its next version, or nil.
+func (r *Registry) Check(ctx context.Context, s *State, c *Candidate) error {
+	// The JSON Schema that is made for a topic demands nothing, so no real one could follow it.
+	earlier := slices.DeleteFunc(s.Versions(c.version.Subject, false), func(v *Version) bool {
+		return v.FromTopic && c.Schema.Type == JSON && s.SchemaOf(v).Type == JSON
+	})
+	if !strings.HasSuffix(s.InForce(c.version.Subject).Level, transitive) {
+		earlier = earlier[max(0, len(earlier)-1):]
+	}
+	for _, v := range slices.Backward(earlier) {
+		if err := r.CheckAgainst(ctx, s, c, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckAgainst is Check with one version.
+func (r *Registry) CheckAgainst(ctx context.Context, s *State, c *Candidate, v *Version) error {
+	level := s.InForce(v.Subject).Level
+	for _, backward := range directionsTable[strings.TrimSuffix(level, transitive)] {
+		d := direction{s.SchemaOf(v), backward}
+		if err := r.compare(ctx, s, c, d); err != nil {
+			return err
+		}
+		if why := c.verdicts[d]; why != nil && backward {
+			return fmt.Errorf("%w: the level is %s, and it cannot read what %s wrote: %w", ErrIncompatible, level, v, why)
+		} else if why != nil {
+			return fmt.Errorf("%w: the level is %s, and %s cannot read what it writes: %w", ErrIncompatible, level, v, why)
+		}
+	}
+	return nil
+}
+
+var directionsTable = map[string][]bool{"BACKWARD": {true}, "FORWARD": {false}, "FULL": {true, false}}
+
+// compare gives the candidate a verdict.
+func (r *Registry) compare(ctx context.Context, s *State, c *Candidate, d direction) error {
+	if _, known := c.verdicts[d]; known || d.old.Digest == c.Schema.Digest {
+		return nil
+	}
+	old, err := r.Parse(ctx, s, d.old)
+	if err != nil {
+		return err
+	}
+	if err := r.parser.workers.take(ctx); err != nil {
+		return err
+	}
+	defer r.parser.workers.give()
+	if d.backward {
+		c.verdicts[d] = c.Parsed.reads(old)
+	} else {
+		c.verdicts[d] = old.reads(c.Parsed)
+	}
+	return nil
+}

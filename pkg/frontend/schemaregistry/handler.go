@@ -1,0 +1,138 @@
+package schemaregistry
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"geminga/pkg/broker/metastore"
+	"geminga/pkg/broker/schemabridge"
+	"geminga/pkg/broker/subjects"
+	"geminga/pkg/security/auth"
+	"geminga/pkg/security/authz"
+	"geminga/pkg/security/origin"
+)
+
+// Authorizer is the catalog's.
+type Authorizer interface {
+	Authorize(ctx context.Context, id auth.Identity, r authz.Request) error
+	AuthorizeByWatch(id auth.Identity, r authz.Request) error
+}
+
+// Options are what a Handler needs of the broker.
+type Options struct {
+	Bridge        *schemabridge.Bridge
+	Authenticator *auth.Authenticator // nil: authentication is off
+	Authorizer    Authorizer
+	Origins       *origin.Guard
+	Logger        *slog.Logger
+	MeterProvider metric.MeterProvider
+}
+
+// Handler serves all routes.
+type Handler struct {
+	opts    Options
+	metrics *metrics
+}
+
+// New registers the metrics.
+func New(o Options) (*Handler, error) {
+	m, err := newMetrics(o.MeterProvider, func() subjects.Size { return o.Bridge.Subjects.Cached().Size })
+	return &Handler{o, m}, err
+}
+
+// text is an answer that is sent as it is.
+type text string
+
+// schemaList is sent piece by piece, because it may be the whole registry.
+type schemaList []described
+
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), metastore.RetryFor)
+	defer cancel()
+	c := &call{Options: &h.opts, registry: h.opts.Bridge.Subjects, ctx: ctx, request: r.Clone(ctx), query: r.URL.Query()}
+	c.changes = r.Method == http.MethodPut || r.Method == http.MethodDelete
+	answer, err := c.serve()
+	status := http.StatusOK
+	if err != nil {
+		f := failureOf(err)
+		answer, status = f, f.status()
+		h.opts.Logger.Debug("registry request refused", "path", r.URL.EscapedPath(), "remote", r.RemoteAddr, "error", err)
+	}
+	if status == http.StatusUnauthorized {
+		w.Header()["Www-Authenticate"] = h.opts.Authenticator.Schemes()
+	}
+	if c.changes && c.identity.Role != "" {
+		h.opts.Logger.Info("Audit", "role", c.identity.Role, "remote", r.RemoteAddr, "method", r.Method, "path", r.URL.EscapedPath(),
+			"status", status, "query", fmt.Sprintf("%.200s", r.URL.RawQuery))
+	}
+	h.metrics.answered(ctx, status)
+	w.Header().Set("Content-Type", "application/vnd.schemaregistry.v1+json")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(status)
+	_ = writeAnswer(w, answer) // the client has gone
+}
+
+func writeAnswer(w io.Writer, answer any) (err error) {
+	switch answer := answer.(type) {
+	case text:
+		_, err = fmt.Fprint(w, answer)
+	case schemaList:
+		fmt.Fprint(w, "[")
+		for i := 0; i < len(answer) && err == nil; i++ {
+			if i > 0 {
+				fmt.Fprint(w, ",")
+			}
+			err = writeAnswer(w, answer[i])
+		}
+		fmt.Fprint(w, "]")
+	default:
+		body, _ := json.Marshal(answer) // texts, numbers and JSON that has been checked
+		_, err = w.Write(body)
+	}
+	return err
+}
+
+func (c *call) serve() (any, error) {
+	if err := c.identify(); err != nil {
+		return nil, err
+	}
+	r, values, err := routeOf(c.request.Method, c.request.URL)
+	if err != nil {
+		return nil, err
+	}
+	c.values = values
+	if name, ok := values["subject"]; ok {
+		c.subject, err = subjects.ParseSubject(name)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if err := c.authorize(r.need, c.subject); err != nil {
+		return nil, err
+	}
+	return r.serve(c)
+}
+
+// identify also takes a token as the password of basic authentication, which is all that many clients have.
+func (c *call) identify() (err error) {
+	r := c.request
+	if err := c.Origins.Check(r); err != nil || c.Authenticator == nil {
+		return err
+	}
+	_, password, _ := r.BasicAuth()
+	if token := strings.TrimPrefix(password, "token:"); strings.HasPrefix(token, "eyJ") && strings.Count(token, ".") == 2 {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	c.identity, err = c.Authenticator.Request(r)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errUnauthenticated, err)
+	}
+	return nil
+}

@@ -1,0 +1,122 @@
+package schemaregistry
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"geminga/pkg/broker/subjects"
+	"geminga/pkg/messaging/schemaid"
+	"geminga/pkg/security/authz"
+)
+
+// described is a schema, perhaps as a version of a subject.
+type described struct {
+	Subject string        `json:"subject,omitempty"`
+	Version int32         `json:"version,omitempty"`
+	ID      int32         `json:"id"`
+	GUID    schemaid.GUID `json:"guid"`
+	subjects.Content
+	Deleted bool `json:"deleted,omitempty"`
+}
+
+// describe takes an empty version for none.
+func (c *call) describe(s *subjects.State, v *subjects.Version, stored *subjects.Schema) (described, error) {
+	d := described{v.Subject, v.Number, stored.ID, stored.GUID, stored.Content, v.Deleted}
+	format := c.query.Get("format")
+	if format == "serialized" && d.Type == subjects.Protobuf || format == "resolved" && d.Type == subjects.Avro {
+		switch parsed, err := c.registry.Parse(c.ctx, s, stored); {
+		case err != nil:
+			return d, err
+		case parsed.Avro != nil:
+			d.Text = parsed.Avro.Whole
+		default:
+			d.Text = parsed.Protobuf.Serialized()
+		}
+	}
+	return d, nil
+}
+
+func onlyText(get func(*call) (any, error)) func(*call) (any, error) {
+	return func(c *call) (any, error) {
+		answer, err := get(c)
+		d, _ := answer.(described)
+		return text(d.Text), err
+	}
+}
+
+// schemaName returns 0, which no schema has, for what is no id or GUID.
+func (c *call) schemaName() (name schemaid.Name, guid schemaid.GUID) {
+	if id, err := strconv.ParseInt(c.values["id"], 10, 32); err == nil {
+		return schemaid.OfID(int32(id)), guid
+	}
+	if given := c.values["guid"]; given != "" && guid.UnmarshalText([]byte(given)) == nil {
+		return schemaid.OfGUID(guid), guid
+	}
+	return 0, guid
+}
+
+func (c *call) schemaIn(s *subjects.State) (*subjects.Schema, error) {
+	name, guid := c.schemaName()
+	if stored := s.Schema(name); stored != nil && (!name.IsGUID() || stored.GUID == guid) {
+		return stored, nil
+	}
+	return nil, fmt.Errorf("%w: %.40q", subjects.ErrNoSchema, c.values["id"]+c.values["guid"])
+}
+
+func getSchema(c *call) (any, error) {
+	if subject := c.query.Get("subject"); subject != "" && subject != ":.:" {
+		if _, err := subjects.ParseSubject(subject); err != nil { // in another context the id would mean something else
+			return nil, err
+		}
+	}
+	name, _ := c.schemaName()
+	s, err := c.registry.Having(c.ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := c.schemaIn(s)
+	if err != nil {
+		return nil, err
+	}
+	return c.describe(s, &subjects.Version{}, stored)
+}
+
+// getVersion shows any role a version that a schema refers to, because that schema cannot be read without it.
+func getVersion(c *call) (any, error) {
+	number, err := c.version()
+	if err != nil {
+		return nil, err
+	}
+	return c.find(func(s *subjects.State) (any, error) {
+		v, err := s.Version(c.subject, number, c.flag("deleted"))
+		if err != nil || number == subjects.Latest || !s.IsReferenced(v) {
+			if err := c.authorize(authz.Lookup, c.subject); err != nil {
+				return nil, err
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		return c.describe(s, v, s.SchemaOf(v))
+	})
+}
+
+// getByMetadata finds the newest version whose metadata has all the given properties.
+func getByMetadata(c *call) (any, error) {
+	keys, values := c.query["key"], c.query["value"]
+	if len(keys) != len(values) {
+		return nil, fmt.Errorf("%w: each key needs a value", errBadRequest)
+	}
+	return c.find(func(s *subjects.State) (any, error) {
+		for _, v := range slices.Backward(s.Versions(c.subject, c.flag("deleted"))) {
+			var metadata struct{ Properties map[string]any }
+			_ = json.Unmarshal(s.SchemaOf(v).Metadata, &metadata) // then it has no properties
+			if slices.EqualFunc(keys, values, func(key, value string) bool { return metadata.Properties[key] == value }) {
+				return c.describe(s, v, s.SchemaOf(v))
+			}
+		}
+		return nil, fmt.Errorf("%w: no version of %.300q has these properties", subjects.ErrNoSchema, c.subject)
+	})
+}

@@ -1,0 +1,89 @@
+package schemaregistry
+
+import (
+	"net/url"
+	"strings"
+
+	"geminga/pkg/broker/subjects"
+	"geminga/pkg/security/authz"
+)
+
+// route is one method and path. need is a permission on the path's subject, if that has one.
+type route struct {
+	method, path string
+	need         authz.Need
+	serve        func(*call) (any, error)
+}
+
+// Lists leave out what the caller may not read. The handlers of the routes that are marked * ask for more.
+var routeTable = []route{
+	{"GET", "", authz.AnyRole, constant(struct{}{})},
+	{"GET", "contexts", authz.AnyRole, constant([]string{"."})},
+	{"GET", "schemas/types", authz.AnyRole, constant([]string{subjects.JSON, subjects.Protobuf, subjects.Avro})},
+	{"GET", "schemas", authz.AnyRole, listSchemas},
+	{"GET", "schemas/ids/{id}", authz.AnyRole, getSchema},
+	{"GET", "schemas/ids/{id}/schema", authz.AnyRole, onlyText(getSchema)},
+	{"GET", "schemas/ids/{id}/subjects", authz.AnyRole, listSubjectsOfSchema},
+	{"GET", "schemas/ids/{id}/versions", authz.AnyRole, listVersionsOfSchema},
+	{"GET", "schemas/guids/{guid}", authz.AnyRole, getSchema},
+	{"GET", "subjects", authz.AnyRole, listSubjects},
+	{"POST", "subjects/{subject}", authz.Lookup, lookUp},
+	{"DELETE", "subjects/{subject}", authz.TenantAdmin, deleteSubject},
+	{"GET", "subjects/{subject}/metadata", authz.Lookup, getByMetadata},
+	{"GET", "subjects/{subject}/versions", authz.Lookup, listVersions},
+	{"POST", "subjects/{subject}/versions", authz.Lookup, register},                              // *
+	{"GET", "subjects/{subject}/versions/{version}", authz.AnyRole, getVersion},                  // *
+	{"GET", "subjects/{subject}/versions/{version}/schema", authz.AnyRole, onlyText(getVersion)}, // *
+	{"GET", "subjects/{subject}/versions/{version}/referencedby", authz.Lookup, listReferrers},
+	{"DELETE", "subjects/{subject}/versions/{version}", authz.TenantAdmin, deleteVersion},
+	{"POST", "compatibility/subjects/{subject}/versions", authz.Lookup, checkCompatibility},
+	{"POST", "compatibility/subjects/{subject}/versions/{version}", authz.Lookup, checkCompatibility},
+	{"GET", "config", authz.AnyRole, getConfig},
+	{"PUT", "config", authz.Superuser, putConfig},
+	{"DELETE", "config", authz.Superuser, deleteConfig},
+	{"GET", "config/{subject}", authz.Lookup, getConfig},
+	{"PUT", "config/{subject}", authz.TenantAdmin, putConfig},
+	{"DELETE", "config/{subject}", authz.TenantAdmin, deleteConfig},
+	{"GET", "mode", authz.AnyRole, getMode},
+	{"PUT", "mode", authz.Superuser, putMode},
+	{"DELETE", "mode", authz.Superuser, deleteMode},
+	{"GET", "mode/{subject}", authz.Lookup, getMode},
+	{"PUT", "mode/{subject}", authz.TenantAdmin, putMode},
+	{"DELETE", "mode/{subject}", authz.TenantAdmin, deleteMode},
+}
+
+func constant(answer any) func(*call) (any, error) {
+	return func(*call) (any, error) { return answer, nil }
+}
+
+// routeOf ignores slashes that are doubled or at the end, which clients send. http.ServeMux would redirect those.
+func routeOf(method string, u *url.URL) (_ route, values map[string]string, err error) {
+	parts, err := segments(u.EscapedPath()), errNoRoute
+	for _, r := range routeTable {
+		if values := match(segments(r.path), parts); values != nil && r.method == method {
+			return r, values, nil
+		} else if values != nil {
+			err = errMethod
+		}
+	}
+	return route{}, nil, err
+}
+
+func segments(path string) []string {
+	return strings.FieldsFunc(path, func(c rune) bool { return c == '/' })
+}
+
+func match(pattern, parts []string) map[string]string {
+	if len(pattern) != len(parts) {
+		return nil
+	}
+	values := map[string]string{}
+	for i, wanted := range pattern {
+		if name := strings.Trim(wanted, "{}"); name != wanted {
+			values[name], _ = url.PathUnescape(parts[i]) // EscapedPath is well-formed
+		} else if wanted != parts[i] {
+			return nil
+		}
+	}
+	return values
+}
