@@ -26,9 +26,9 @@ type rules struct {
 
 var layout = map[string]rules{
 	"broker": {
-		"auth authz backup balancer catalog entrycache entryformat eventloop gate groupoffsets ingress ledger lifecycle " +
-			"managedledger metadata metastore naming ownership peerclients policy refusal replicator schema serving sharedlog " +
-			"stats sweep tiering topic tracing transactions txn versionedkey", true, true,
+		"access auth authz backup balancer catalog entrycache entryformat eventloop gate groupoffsets ingress ledger " +
+			"lifecycle managedledger metadata metastore naming ownership peerclients policy refusal replicator schema " +
+			"serving sharedlog stats sweep tiering topic tracing transactions txn versionedkey", true, true,
 	},
 	"broker/backup": {
 		"archive cut gate jobs ledger ledgerlist manifest metadata metastore naming objectstore restore sharedlog tiering", true, true,
@@ -49,13 +49,13 @@ var layout = map[string]rules{
 	"broker/balance":  {"", false, false},
 	"broker/balancer": {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
 	"broker/catalog": {
-		"auth authz cursor jobs ledger lifecycle logerror managedledger metadata metastore naming policy schema " +
-			"schemabridge topic", true, true,
+		"access acl auth authz cursor jobs ledger lifecycle logerror managedledger metadata metastore naming policy " +
+			"schema schemabridge topic", true, true,
 	},
 	"broker/gateway":      {"auth authz client health naming origin pulsarpb", false, false},
 	"broker/groupoffsets": {"kafkareaders metadata", false, true},
 	"broker/ingress":      {"entryformat eventloop jobs lifecycle loglimit metastore serving topic", false, true},
-	"broker/kafkaadmin":   {"auth naming ownership", false, false},
+	"broker/kafkaadmin":   {"auth authz naming ownership", false, false},
 	"broker/lifecycle":    {"ledger schema", false, false},
 	"broker/membership":   {"bookieclient cluster clusteruuid lifetime metadata ownership", true, true},
 	"broker/metastore":    {"jobs lifecycle metadata schema versionedkey", false, false},
@@ -105,10 +105,10 @@ var layout = map[string]rules{
 	"cli/units":    {"", false, false},
 
 	"frontend/admin": {
-		"auth authz backup balancer broker browse catalog checkup entryformat health inventory jobs kafkaadmin " +
-			"kafkagroups ledger lifecycle managedledger manifest naming offload origin overview ownership policy " +
-			"protofile refusal replication replicator restore roster schema selfreport serving stats subscription " +
-			"textfile tiering topic topicstats transactions txn txnstate", true, false,
+		"access accessapi acl auth authz backup balancer broker browse catalog checkup entryformat health inventory " +
+			"jobs kafkaadmin kafkagroups ledger lifecycle managedledger manifest naming offload origin overview ownership " +
+			"policy protofile quota refusal replication replicator restore roster schema scram selfreport serving stats " +
+			"subscription textfile tiering topic topicstats transactions txn txnstate", true, false,
 	},
 	"broker/transactions": {
 		"auth authz catalog jobs lifecycle metadata naming ownership recordcodec series sharedlog statelog txn txnstate " +
@@ -127,13 +127,13 @@ var layout = map[string]rules{
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership roster stats", true, true},
 	"frontend/console":           {"health", false, false},
 	"frontend/kafka": {
-		"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin kafkabatch " +
-			"kafkaimport kafkareaders ledger lifecycle logerror metadata metastore naming offsetlog operate ownership " +
-			"policy refusal schema schemabridge serving statelog topic topicconfig transactions txn txnbuffer " +
-			"txnstate", true, true,
+		"accessadmin acl auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin " +
+			"kafkabatch kafkaimport kafkareaders ledger lifecycle logerror metadata metastore naming offsetlog operate " +
+			"ownership policy quota refusal schema schemabridge scram serving statelog topic topicconfig transactions txn " +
+			"txnbuffer txnstate", true, true,
 	},
 	"frontend/kafka/coordinator": {
-		"authz backup group groupoffsets kafkareaders manifest metadata statelog versionedkey", true, true,
+		"auth authz backup group groupoffsets kafkareaders manifest metadata naming statelog versionedkey", true, true,
 	},
 	"frontend/kafka/group":       {"recordcodec", false, false},
 	"frontend/kafka/operate":     {"auth authz catalog coordinator group kafkaadmin naming policy topicconfig", false, false},
@@ -219,8 +219,15 @@ var layout = map[string]rules{
 	"remote/migration":    {"adminclient client entrycopy entryformat naming pulsarpb verification", true, true},
 	"remote/verification": {"adminclient client entrycopy entryformat naming pulsarpb", false, false},
 
-	"security/auth":   {"textfile", true, true},
-	"security/authz":  {"auth naming policy", false, false},
+	"broker/access":              {"acl jobs metadata metastore naming quota scram", false, true},
+	"frontend/admin/accessapi":   {"access acl auth authz catalog naming quota scram", false, false},
+	"frontend/kafka/accessadmin": {"access acl auth authz catalog quota scram", false, false},
+
+	"security/acl":    {"naming", false, false},
+	"security/quota":  {"", false, true},
+	"security/scram":  {"", false, false},
+	"security/auth":   {"acl scram textfile", true, true},
+	"security/authz":  {"acl auth naming policy", false, false},
 	"security/certs":  {"selfreport textfile", true, false},
 	"security/mtls":   {"certs lifetime rawconn", true, true},
 	"security/origin": {"", false, false},

@@ -37,6 +37,12 @@ func (s *Server) assemble() (err error) {
 		return err
 	}
 	s.Catalog = catalog.New(s.catalogOptions(calls.SchemaCall), s.Metadata, s.Lifecycle)
+	if o.Authenticator != nil {
+		o.Authenticator.AcceptUsers(s.Catalog.Access)
+	}
+	if err := s.Catalog.Access.SetUpMetrics(o.MeterProvider); err != nil {
+		return err
+	}
 	s.Owners, err = ownership.New(s.ownershipOptions(), s.Metadata, s.Catalog.Namespaces, s.Lifecycle)
 	if err != nil {
 		return err
@@ -101,7 +107,7 @@ func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 		ClusterName: o.ClusterName, DefaultNumberOfNamespaceBundles: o.DefaultNumberOfNamespaceBundles,
 		MaxMessageSize: o.MaxMessageSize,
 		Deduplication:  o.Topic.Dedup.Enabled, Rules: o.Rules, Policies: o.Policies, Schemas: o.Schemas,
-		Authorization: o.Authorization, Logger: s.log, SchemaObserver: observer,
+		Authorization: o.Authorization, Access: o.Access, Logger: s.log, SchemaObserver: observer,
 		Retention:    serving.RetentionOf(o.Ledger),
 		CheckOffload: s.Stores.CheckPolicy,
 

@@ -5,6 +5,7 @@
 //
 //	lifecycle   how far a shutdown has come; errors that pass by themselves
 //	metastore   blocking reads and writes of the metadata
+//	access      ACLs, users and quotas
 //	catalog     tenants, namespaces, partitions, policies, permissions, schemas
 //	subjects    the schemas of Kafka's clients; schemabridge joins them to those of topics
 //	ownership   who owns a bundle; lookups; addresses

@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	"geminga/pkg/broker/access"
 	"geminga/pkg/broker/backup"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
@@ -91,6 +92,7 @@ type Options struct {
 
 	Authenticator *auth.Authenticator // nil: authentication is off
 	Authorization authz.Rules
+	Access        access.Options
 
 	Admission ingress.Admission
 	Limits    ingress.Limits

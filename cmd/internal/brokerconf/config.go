@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/messaging/managedledger/entrycache"
+	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 )
 
@@ -283,6 +284,7 @@ func (c *Config) BrokerOptions() broker.Options {
 	o.Topic = noLimit(o.Topic)
 	o.Schemas.Registry = c.bridgeOptions()
 	o.Topic.Offsets = len(c.Kafka.Listeners) > 0
+	o.Access.Home, _ = naming.ParseNamespaceName(c.Kafka.tenant + "/" + c.Kafka.namespace) // KafkaOptions refuses a bad one
 	o.Ledger.MaxEntriesPerLedger = int64(c.maxEntries)
 	o.Ledger.MaxBytesPerLedger = int64(c.maxSizeMB) << 20
 	o.Ledger.RetentionTime = time.Duration(c.retentionMinutes) * time.Minute

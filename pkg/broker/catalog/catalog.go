@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 
+	"geminga/pkg/broker/access"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schema"
@@ -20,6 +21,7 @@ import (
 // Of a non-persistent topic only the number of its partitions, its policies and its schema are stored. It exists while it is
 // loaded or has policies: its permissions stay in force, so an administrator must be able to find and revoke them.
 type Catalog struct {
+	Access       *access.Store
 	Authorizer   *Authorizer
 	Clusters     *Clusters
 	Tenants      *Tenants

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"geminga/pkg/broker/access"
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/schemabridge"
@@ -25,6 +26,7 @@ type Options struct {
 	Policies                        policy.Policies // the lowest level of those policies that no other setting stands for
 	Schemas                         SchemaOptions
 	Authorization                   authz.Rules
+	Access                          access.Options
 	Logger                          *slog.Logger
 	SchemaObserver                  schema.Observer
 
@@ -48,11 +50,12 @@ func New(o Options, meta *metastore.Store, life *lifecycle.State) *Catalog {
 	registry.Observe(o.SchemaObserver)
 	policies := newPolicyWatch(meta, config)
 	c := &Catalog{life: life.Context, meta: meta, config: config, policies: policies, registry: registry, isLoaded: o.IsLoaded}
-	c.Authorizer = &Authorizer{meta, config, policies}
+	c.Access = access.New(o.Access, meta, o.Logger)
+	c.Authorizer = &Authorizer{meta, config, policies, c.Access, c.CheckTopic}
 	c.Clusters = &Clusters{meta, o.ClusterName, o.OwnCluster, policies}
 	c.Schemas = &Schemas{registry: registry, policies: policies}
 	c.Schemas.Bridge = schemabridge.New(o.Schemas.Registry, meta, registry, c.Schemas.SchemaStrategy)
-	c.Tenants = &Tenants{meta, config, c.Clusters, policies, c.Schemas}
+	c.Tenants = &Tenants{meta, config, c.Clusters, policies, c.Schemas, c.Access}
 	c.Namespaces = &Namespaces{meta, config, c.Tenants, policies, c.Schemas}
 	c.Schemas.namespaces = c.Namespaces
 	c.Lists = &TopicLists{meta, &o, c.Namespaces}
@@ -65,6 +68,7 @@ func New(o Options, meta *metastore.Store, life *lifecycle.State) *Catalog {
 // Follow watches tenants and policies until the broker closes. It calls changed with the keys of the records that have changed
 // (see PolicyKeys), and with nil when all may have.
 func (c *Catalog) Follow(changed func(keys []string)) {
+	c.Access.Follow(c.life)
 	c.Schemas.Bridge.Subjects.Follow(c.life)
 	for _, prefix := range []string{metadata.TenantsPrefix, metadata.NamespacesPrefix, metadata.TopicPoliciesPrefix} {
 		c.policies.follow(c.life, prefix, changed)

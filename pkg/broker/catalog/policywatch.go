@@ -25,6 +25,7 @@ type policyWatch struct {
 	mu     struct {
 		sync.Mutex
 		byKey   map[string]watchedPolicies
+		grants  grantIndex
 		waiting map[string]bool // prefixes whose initial listing is not complete
 		changed chan struct{}   // closed and replaced when changes have been posted to their topics
 	}
@@ -72,13 +73,15 @@ func (w *policyWatch) apply(prefix string, items []metadata.Item, synced bool) (
 			continue
 		}
 		versions[item.Key] = item.Version
-		if !p.grantsSame(w.mu.byKey[item.Key]) {
+		before := w.mu.byKey[item.Key]
+		if !p.grantsSame(before) {
 			w.config.grantChanges.Add(1)
 		}
 		w.mu.byKey[item.Key] = p
 		if item.Version == 0 || p.unused {
 			delete(w.mu.byKey, item.Key)
 		}
+		w.mu.grants.replace(before, w.mu.byKey[item.Key])
 	}
 	return versions, setOrDelete(w.mu.waiting, prefix, !synced)
 }
@@ -115,6 +118,27 @@ func (w *policyWatch) complete() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.mu.waiting) == 0
+}
+
+func (w *policyWatch) awaitComplete(ctx context.Context) error {
+	for {
+		w.mu.Lock()
+		complete, changed := len(w.mu.waiting) == 0, w.mu.changed
+		w.mu.Unlock()
+		if complete {
+			return nil
+		}
+		if !jobs.Receive(ctx, changed) {
+			return metastore.Unreachable(ctx.Err())
+		}
+	}
+}
+
+// grantedAnywhere returns authz.Grants.Anywhere.
+func (w *policyWatch) grantedAnywhere() map[string][]string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.mu.grants.actionsByRole()
 }
 
 // cached returns the effective policies of a topic; false until the watches have delivered all records.

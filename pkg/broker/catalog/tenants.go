@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"geminga/pkg/broker/access"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
@@ -81,6 +82,7 @@ type Tenants struct {
 	clusters *Clusters
 	policies *policyWatch
 	schemas  *Schemas
+	access   *access.Store
 }
 
 // ListTenants returns all tenants, sorted.
@@ -164,6 +166,9 @@ func (tn *Tenants) DeleteTenant(ctx context.Context, name string) error {
 		return cmp.Or(err, ErrTenantNotEmpty)
 	}
 	if err := tn.deleteSchemas(ctx, name); err != nil {
+		return err
+	}
+	if err := tn.access.DeleteTenant(ctx, name); err != nil {
 		return err
 	}
 	out, err := tn.meta.Commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.TenantKey(name), []byte(deletedTenant))))

@@ -7,6 +7,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/auth"
+	"geminga/pkg/security/authz"
 )
 
 // Errors that a caller can mend.
@@ -30,6 +31,8 @@ type Service struct {
 type Groups interface {
 	// List returns the groups that the caller may use.
 	List(ctx context.Context, who auth.Identity) ([]Summary, error)
+	// Check returns nil if the caller meets a need on the group.
+	Check(ctx context.Context, who auth.Identity, need authz.Need, groupID string) error
 	// Describe returns a group, or ErrNoGroup.
 	Describe(ctx context.Context, who auth.Identity, groupID string) (Group, error)
 	// Commit stores all offsets or none. It creates a missing group, and refuses one that has members.
@@ -45,6 +48,8 @@ type Summary struct {
 	Type         string `json:"type"`         // classic or consumer
 	ProtocolType string `json:"protocolType"` // consumer, connect, or empty if it has only offsets
 	MemberCount  int    `json:"memberCount"`
+	// Owners are the roles that may use it where no ACL decides.
+	Owners []string `json:"owners,omitempty"`
 }
 
 // Group is one with its members and its committed offsets.

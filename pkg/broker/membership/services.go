@@ -13,6 +13,7 @@ const (
 	serviceWeb         = "web"
 	servicePulsarTLS   = "ssl"
 	serviceWebTLS      = "https"
+	serviceACLs        = "a"  // set: it applies ACLs, stored users and quotas
 	serviceStores      = "os" // only from a broker that has object stores
 )
 
@@ -32,6 +33,7 @@ func Services(self ownership.Member, webURL, webURLTLS string, hasStores bool) m
 		servicePulsarTLS:   shortenURL(self.TLSURL, self.ID),
 		serviceWebTLS:      shortenURL(webURLTLS, self.ID),
 	}
+	services[serviceACLs] = "1"
 	if hasStores {
 		services[serviceStores] = "1"
 	}
@@ -39,9 +41,14 @@ func Services(self ownership.Member, webURL, webURLTLS string, hasStores bool) m
 }
 
 // WithoutStores returns the ids of the brokers that have no object store, as those of older builds.
-func (m *Members) WithoutStores() (ids []string) {
+func (m *Members) WithoutStores() []string { return m.without(serviceStores) }
+
+// WithoutACLs returns the ids of the brokers whose builds know no ACLs.
+func (m *Members) WithoutACLs() []string { return m.without(serviceACLs) }
+
+func (m *Members) without(service string) (ids []string) {
 	for _, b := range m.gossiped() {
-		if b.Services[serviceStores] == "" {
+		if b.Services[service] == "" {
 			ids = append(ids, b.Name)
 		}
 	}

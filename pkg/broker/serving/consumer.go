@@ -78,7 +78,7 @@ func (ts *Registry) Subscribe(r *ConsumerRequest, done func(*Consumer, error)) {
 		done(nil, err)
 		return
 	}
-	ts.getFor(r.Identity, authz.OnTopic(authz.Consume, r.Topic, r.Subscription), r.CreateTopic, func(lt *Loaded, err error) {
+	ts.getFor(r.Identity, authz.ToSubscribe(r.Topic, r.Subscription, r.Durable), r.CreateTopic, func(lt *Loaded, err error) {
 		if err == nil {
 			err = lt.maySubscribe(r.Type)
 		}

@@ -72,6 +72,7 @@ func (ts *Registry) OpenProducer(r *ProducerRequest, done func(error)) *Producer
 
 // getFor is get for a client that must have a permission.
 func (ts *Registry) getFor(id auth.Identity, need authz.Request, create bool, done func(*Loaded, error)) {
+	need.Creates = create
 	if a := ts.catalog.Authorizer; !a.Authorizes() || a.AuthorizeByWatch(id, need) == nil {
 		ts.get(*need.Topic, create, done)
 		return

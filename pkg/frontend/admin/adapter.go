@@ -9,6 +9,7 @@ import (
 
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/observe/health"
 )
 
 // adapter makes an http.HandlerFunc of a function that returns an error. It sets the deadline, parses the names in the
@@ -79,4 +80,27 @@ func (a *adapter) partition(serve topicHandler) http.HandlerFunc {
 			return serve(name, w, r)
 		}, refusePartitioned(name, refusal.ErrNotAllowed))
 	})
+}
+
+// reply writes an answer, unless there is an error.
+func reply(w http.ResponseWriter, v any, err error) error {
+	if err == nil {
+		health.WriteJSON(w, http.StatusOK, v)
+	}
+	return err
+}
+
+// replyList writes a list, unless there is an error.
+func replyList(w http.ResponseWriter) func([]string, error) error {
+	return func(names []string, err error) error {
+		return reply(w, append([]string{}, names...), err)
+	}
+}
+
+// replyNoContent answers 204, unless there is an error.
+func replyNoContent(w http.ResponseWriter, err error) error {
+	if err == nil {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return err
 }

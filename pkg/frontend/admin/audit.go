@@ -16,7 +16,7 @@ import (
 func (h *handler) audited(row route) http.HandlerFunc {
 	// Only bodies that say who may do what are logged: others can hold credentials.
 	showBody := strings.Contains(strings.ToLower(row.path), "permissions") || strings.HasSuffix(row.path, "/subscriptionAuthMode") ||
-		row.path == pathAdmin+"/tenants/{tenant}"
+		row.path == pathAdmin+"/tenants/{tenant}" || strings.HasPrefix(row.path, pathACLs) || row.path == pathQuotas
 	return func(w http.ResponseWriter, r *http.Request) {
 		var body bytes.Buffer
 		if showBody {

@@ -3,10 +3,13 @@ package admin
 import (
 	"log/slog"
 	"net/http"
+	"path"
+	"slices"
 	"strings"
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/frontend/admin/inventory"
+	"geminga/pkg/security/acl"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 )
@@ -40,7 +43,7 @@ func (g *guard) viewer(r *http.Request) inventory.Viewer {
 	id := auth.FromContext(r.Context())
 	changes, complete := g.authorizer.GrantChanges()
 	return inventory.Viewer{
-		Key: [...]any{id.Role, id.Original, changes, complete},
+		Key: [...]any{id.Role, id.Original, id.Alias, id.Host, changes, complete},
 		May: func(request authz.Request) bool { return g.authorizer.AuthorizeByWatch(id, request) == nil },
 	}
 }
@@ -53,7 +56,7 @@ func (g *guard) require(need authz.Need, serve http.HandlerFunc) http.HandlerFun
 	return func(w http.ResponseWriter, r *http.Request) {
 		request, err := requestOf(need, r)
 		if err == nil {
-			err = g.authorize(r, request)
+			err = g.authorize(r, forACLs(request, r))
 		}
 		if err != nil {
 			fail(g.log, w, r, err)
@@ -77,4 +80,46 @@ func requestOf(need authz.Need, r *http.Request) (request authz.Request, err err
 		request.Namespace.Tenant = r.PathValue("tenant")
 	}
 	return request, err
+}
+
+// forACLs says what one of Pulsar's routes is in the terms of ACLs, so that no denial has a way round through REST.
+func forACLs(request authz.Request, r *http.Request) authz.Request {
+	switch request.Need {
+	case tenantAdmin, mayReplicate:
+		request.Operation = operationOf(r, request.Topic != nil)
+		if request.Operation == acl.Delete && namesWholeTopic(r) {
+			request.Need = authz.DeleteTopic
+		}
+	case mayConsume, mayConsumeAll:
+		request.Operation = acl.Read
+	default:
+	}
+	createsSubscription := r.Method == http.MethodPut && r.Pattern == pathSubscription || strings.HasSuffix(r.Pattern, "/position/{n}")
+	if createsSubscription || r.URL.Query().Get(queryAutoCreation) == "true" {
+		return request.Creating()
+	}
+	return request
+}
+
+func namesWholeTopic(r *http.Request) bool {
+	return r.Pattern == pathTopic || r.Pattern == pathTopic+"/partitions"
+}
+
+// operationOf returns what an admin's request does to topics, or 0 if it concerns none of them.
+func operationOf(r *http.Request, onTopic bool) acl.Operation {
+	last := path.Base(r.Pattern)
+	container := last == "{namespace}" || last == "{tenant}"
+	switch {
+	case onlyReads(r.Method) && onTopic:
+		return acl.DescribeConfigs
+	case r.Method == http.MethodDelete && (container || namesWholeTopic(r)), slices.Contains([]string{"truncate", "trim"}, last):
+		return acl.Delete
+	case onlyReads(r.Method), container:
+		return 0
+	case r.Method == http.MethodPut && namesWholeTopic(r):
+		return acl.Create
+	case namesWholeTopic(r), strings.Contains(r.Pattern, "/terminate"):
+		return acl.Alter
+	}
+	return acl.AlterConfigs
 }

@@ -107,7 +107,7 @@ func TestEveryRouteAsEveryRole(t *testing.T) {
 				}
 			}
 			key := r.method + " " + r.path
-			if got, want := strings.Join(served, " "), cmp.Or(inPulsar[key], byNeed[r.needs], "a need"); got != want {
+			if got, want := strings.Join(served, " "), cmp.Or(inPulsar[key], byNeed[r.needs], byNeed[r.needs.WithoutACLs()], "a need"); got != want {
 				t.Errorf("%s is served to %q, want %q", key, got, want)
 			}
 			delete(inPulsar, key)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker"
+	"geminga/pkg/broker/access"
 	"geminga/pkg/broker/backup"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
@@ -29,6 +30,7 @@ import (
 // Broker is what Pulsar's routes call: the parts of a broker, with interfaces for the services that tests replace. Their errors
 // are answered as statusTable says. No service but Transactions, Backups and Kafka may be nil.
 type Broker struct {
+	Access       *access.Store
 	Authorizer   *catalog.Authorizer
 	Clusters     *catalog.Clusters
 	Brokers      *ownership.Brokers
@@ -71,7 +73,7 @@ func BrokerOf(server *broker.Server) *Broker {
 	return &Broker{
 		Authorizer: c.Authorizer, Clusters: c.Clusters, Tenants: c.Tenants, Namespaces: c.Namespaces, Policies: c.Policies,
 		Schemas: c.Schemas, Catalog: c, TopicLists: c.Lists, ForceDeleter: c.ForceDeleter, AllTopics: c.Lists, AllTenants: c.Tenants,
-		Brokers: o.Brokers, Lookups: o.Lookups, Listeners: o.Listeners,
+		Access: c.Access, Brokers: o.Brokers, Lookups: o.Lookups, Listeners: o.Listeners,
 		Topics: t.Admin, Subscriptions: t.Subscriptions, Messages: t.Messages,
 		Replicators: server.Replicators, AllPolicies: c.Policies,
 		Bundles: server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings,

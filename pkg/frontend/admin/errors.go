@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"geminga/pkg/broker"
+	"geminga/pkg/broker/access"
 	"geminga/pkg/broker/backup"
 	"geminga/pkg/broker/backup/manifest"
 	"geminga/pkg/broker/backup/restore"
@@ -32,9 +33,12 @@ import (
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/security/acl"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/security/origin"
+	"geminga/pkg/security/quota"
+	"geminga/pkg/security/scram"
 	"geminga/pkg/sys/textfile"
 )
 
@@ -52,6 +56,12 @@ var statusTable = []struct {
 }{
 	{textfile.ErrEncoding, http.StatusBadRequest},
 	{authz.ErrDenied, http.StatusForbidden},
+	{acl.ErrInvalid, http.StatusBadRequest},
+	{quota.ErrInvalid, http.StatusBadRequest},
+	{scram.ErrUnacceptable, http.StatusBadRequest},
+	{access.ErrNoCredential, http.StatusNotFound},
+	{access.ErrTooMany, http.StatusPreconditionFailed},
+	{access.ErrOlderBroker, http.StatusPreconditionFailed},
 	{origin.ErrForeign, http.StatusForbidden},
 	{auth.ErrUnavailable, http.StatusServiceUnavailable},
 	{catalog.ErrNoSuchTopic, http.StatusNotFound},

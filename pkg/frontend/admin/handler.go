@@ -93,7 +93,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.URL.Path, "/admin/v2/schemas/") {
 		limit = maxSchemaBody
 	}
-	if strings.HasPrefix(r.URL.Path, pathKafka+"/") || strings.HasPrefix(r.URL.Path, pathKafkaHere+"/") {
+	if strings.HasPrefix(r.URL.Path, pathKafka+"/") || strings.HasPrefix(r.URL.Path, pathKafkaHere+"/") ||
+		strings.HasPrefix(r.URL.Path, pathACLs) {
 		limit = maxKafkaBody
 	}
 	body := http.MaxBytesReader(w, r.Body, limit)

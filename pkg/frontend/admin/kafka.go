@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/kafkaadmin"
@@ -64,13 +66,15 @@ func (a *kafkaAPI) kafkaRoutes() []route {
 			a.onGroup(a.deleteGroup)},
 		{"GET", pathKafkaHere + "/groups", superuser, forBrokers, a.on.broker(a.serveGroupsHere)},
 		{"GET", pathKafkaHere + "/group", superuser, forBrokers, a.onGroup(a.serveGroupHere)},
+		{"GET", pathKafkaHere + "/group/check", superuser, forBrokers, a.onGroup(a.checkHere)},
 		{"PUT", pathKafkaHere + "/group", superuser, forBrokers, a.onGroup(a.commitHere)},
 		{"DELETE", pathKafkaHere + "/group", superuser, forBrokers, a.onGroup(a.deleteHere)},
-		{"PUT", pathKafka + "/topics" + pathTopicName, tenantAdmin, "create a topic as a Kafka client would",
+		{"PUT", pathKafka + "/topics" + pathTopicName, authz.CreateTopic, "create a topic as a Kafka client would",
 			a.on.persistent(a.createTopic)},
-		{"GET", pathKafka + "/configs" + pathTopicName, mayLookUp, "a topic's configs", a.on.persistent(a.serveConfigs)},
-		{"POST", pathKafka + "/configs" + pathTopicName, tenantAdmin, "change some of them", a.on.persistent(a.changeConfigs)},
-		{"GET", pathKafka + "/offsets" + pathTopicName, mayConsume, "the first and the next offset of each partition",
+		{"GET", pathKafka + "/configs" + pathTopicName, authz.DescribeConfigs, "a topic's configs", a.on.persistent(a.serveConfigs)},
+		{"POST", pathKafka + "/configs" + pathTopicName, authz.AlterConfigs, "change some of them",
+			a.on.persistent(a.changeConfigs)},
+		{"GET", pathKafka + "/offsets" + pathTopicName, authz.DescribeOffsets, "the first and the next offset of each partition",
 			a.on.persistent(a.serveRanges)},
 		{"GET", pathPersistent + subpathOffsets, superuser, "those of one partition; for other brokers",
 			a.on.owner(a.serveRangeHere)},
@@ -266,10 +270,12 @@ func (g remoteGroups) send(ctx context.Context, who auth.Identity, c peerCall) e
 	}
 	c.query.Set("role", who.Role)
 	c.query.Set("originalRole", who.Original)
+	c.query.Set("alias", who.Alias)
+	c.query.Set("host", who.Host.String())
 	err := ofOlderBuild(c.send(ctx, g.client, g.webURL+pathKafkaHere+c.subpath+"?"+c.query.Encode()))
 	switch statusOf(err) {
 	case statusCallerDenied:
-		return &peerError{http.StatusForbidden, err.Error()}
+		return fmt.Errorf("%w%s", authz.ErrDenied, strings.TrimPrefix(err.Error(), authz.ErrDenied.Error()))
 	case http.StatusNotImplemented, http.StatusServiceUnavailable:
 		return fmt.Errorf("%s: %w", g.webURL, err)
 	}
@@ -288,7 +294,19 @@ func forBroker(err error) error {
 
 // callerIn returns the caller for whom another broker asks.
 func callerIn(r *http.Request) auth.Identity {
-	return auth.Identity{Role: r.URL.Query().Get("role"), Original: r.URL.Query().Get("originalRole")}
+	query := r.URL.Query()
+	host, _ := netip.ParseAddr(query.Get("host")) // it may be unknown
+	return auth.Identity{Role: query.Get("role"), Original: query.Get("originalRole"), Alias: query.Get("alias"), Host: host}
+}
+
+func (g remoteGroups) Check(ctx context.Context, who auth.Identity, need authz.Need, groupID string) error {
+	query := url.Values{"id": {groupID}, "need": {string(need)}}
+	return g.send(ctx, who, peerCall{method: http.MethodGet, subpath: "/group/check", query: query})
+}
+
+func (a *kafkaAPI) checkHere(call kafkagroups.Call, w http.ResponseWriter, r *http.Request) error {
+	need := authz.Need(r.URL.Query().Get("need"))
+	return replyNoContent(w, forBroker(a.broker.Kafka.Groups.Check(r.Context(), callerIn(r), need, call.GroupID)))
 }
 
 func (g remoteGroups) List(ctx context.Context, who auth.Identity) (all []kafkaadmin.Summary, err error) {

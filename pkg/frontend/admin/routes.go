@@ -99,6 +99,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Policies", policies.policyRoutes()},
 		{"Properties", policies.propertyRoutes()},
 		{"Permissions", policies.permissionRoutes()},
+		{"ACLs, users and quotas", accessRoutes(adapt, b, kafka.cluster)},
 		{"Statistics", stats.statsRoutes()},
 		{"Schemas", schemas.schemaRoutes()},
 		{"Transactions", txns.transactionRoutes()},

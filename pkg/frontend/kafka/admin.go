@@ -10,11 +10,10 @@ import (
 	"geminga/pkg/frontend/kafka/topicconfig"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
 )
 
-// What the requests of administrators share. Any broker serves them, and a change needs what Pulsar's REST API needs for it.
+// What the requests of administrators share. Any broker serves them.
 
 // TopicAdmin makes the changes that involve the owners of a topic's partitions, whichever brokers they are.
 type TopicAdmin interface {
@@ -46,7 +45,6 @@ const (
 	codeInvalidAssignment  = 39
 	codeInvalidConfig      = 40
 	codeBadAdminRequest    = 42
-	codeSecurityDisabled   = 54
 )
 
 var adminCodeTable = []struct {
@@ -110,14 +108,6 @@ func (c *conn) audit(request string, name naming.TopicName, err error) error {
 			c.login.identity.Role, "remote", c.Remote)
 	}
 	return err
-}
-
-// asSuperuser returns nil if the client is one.
-func (c *conn) asSuperuser(ctx context.Context) error {
-	if err := c.authorize(ctx, authz.Request{Need: authz.Superuser}); err != nil {
-		return fmt.Errorf("%w: %w", errNotForCluster, err)
-	}
-	return nil
 }
 
 // configsOf returns what decides the configs of a topic.

@@ -312,15 +312,7 @@ func TestPermissionsOfAdministration(t *testing.T) {
 		expect(t, "describe a broker as "+role, describeConfigs(c, kmsg.ConfigResourceTypeBroker, "1").ErrorCode, 0)
 		expect(t, "DescribeCluster as "+role,
 			len(kafkatest.Call[*kmsg.DescribeClusterResponse](c, &kmsg.DescribeClusterRequest{}).Brokers), 1)
-		expect(t, "requests without an effect as "+role, fmt.Sprint(
-			kafkatest.Call[*kmsg.ListPartitionReassignmentsResponse](c, &kmsg.ListPartitionReassignmentsRequest{}).ErrorCode,
-			kafkatest.Call[*kmsg.DescribeACLsResponse](c, &kmsg.DescribeACLsRequest{}).ErrorCode,
-			kafkatest.Call[*kmsg.CreateACLsResponse](c, &kmsg.CreateACLsRequest{
-				Creations: []kmsg.CreateACLsRequestCreation{{}},
-			}).Results[0].ErrorCode,
-			kafkatest.Call[*kmsg.DeleteACLsResponse](c, &kmsg.DeleteACLsRequest{
-				Filters: []kmsg.DeleteACLsRequestFilter{{}},
-			}).Results[0].ErrorCode,
-		), "0 54 54 54")
+		expect(t, "ListPartitionReassignments as "+role,
+			kafkatest.Call[*kmsg.ListPartitionReassignmentsResponse](c, &kmsg.ListPartitionReassignmentsRequest{}).ErrorCode, 0)
 	}
 }

@@ -53,11 +53,11 @@ func (c *conn) alterConfigs(
 	ctx context.Context, r configResource, validateOnly bool, edit func(topicconfig.Configs) error,
 ) error {
 	if r.kind != kmsg.ConfigResourceTypeTopic {
-		return cmp.Or(c.asSuperuser(ctx),
+		return cmp.Or(c.onCluster(ctx, authz.AlterClusterConfigs),
 			fmt.Errorf("%w: only the configs of topics can be changed; a broker's settings are at /admin/v2/brokers/configuration",
 				errBadRequest))
 	}
-	info, err := c.describe(ctx, r.name, authz.TenantAdmin)
+	info, err := c.describe(ctx, r.name, authz.AlterConfigs)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/security/authz"
 )
 
 // consumerProtocol is the protocol type of consumers, whose metadata names their topics.
@@ -28,9 +29,13 @@ func handleJoinGroup(ctx context.Context, c *conn, req *kmsg.JoinGroupRequest) k
 	var names []string
 	names, join.Opaque = subscribedNames(req)
 	for _, name := range names {
-		topic, err := c.consumableName(ctx, name, req.Group)
+		topic, err := c.consumableName(ctx, name, reading(req.Group))
 		if errors.Is(err, errBadName) {
 			continue // Metadata tells the client so
+		}
+		if isDenial(err) && c.decide(ctx, authz.Request{Need: authz.UseGroup, Name: req.Group}).ACL != nil {
+			join.Opaque = true // as in Kafka, an ACL of the group decides alone; but the topic keeps nothing for this member
+			continue
 		}
 		if err != nil {
 			resp.ErrorCode = c.groupCode(0, err)

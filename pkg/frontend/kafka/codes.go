@@ -47,10 +47,11 @@ const (
 )
 
 var (
-	errTooLarge       = errors.New("the batch is larger than maxMessageSize")
-	errUnknownTopicID = errors.New("no topic has this id")
-	errBadAcks        = errors.New("acks must be -1, 0 or 1")
-	errNoTransactions = errors.New(
+	errTooLarge        = errors.New("the batch is larger than maxMessageSize")
+	errUnknownTopicID  = errors.New("no topic has this id")
+	errTransactionalID = errors.New("the role may not use the transactional id")
+	errBadAcks         = errors.New("acks must be -1, 0 or 1")
+	errNoTransactions  = errors.New(
 		"transactions are not enabled: set transactionCoordinatorEnabled=true on the brokers, or remove transactional.id")
 )
 
@@ -59,6 +60,7 @@ var codeTable = []struct {
 	err  error
 	code int16
 }{
+	{errTransactionalID, codeTransactionalIDDenied},
 	{authz.ErrDenied, codeTopicNotAuthorized},
 	{catalog.ErrNoSuchTopic, codeUnknownTopic},
 	{catalog.ErrNoNamespace, codeUnknownTopic},
@@ -119,3 +121,5 @@ func retriable(code int16) bool {
 	}
 	return false
 }
+
+func isDenial(err error) bool { return errors.Is(err, authz.ErrDenied) }

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/eventloop"
 )
 
@@ -52,6 +51,7 @@ type conn struct {
 	oldestAPIVersions bool   // it has sent that in version 0
 	login             login
 	readers           readers
+	quota             quotaWait
 	refusal           error // set by a handler: the connection closes after its answer
 }
 
@@ -139,7 +139,7 @@ func (c *conn) request(root *eventloop.Root, frame []byte) (handled bool, _ erro
 		c.clientID = string(h.clientID)
 	}
 	if !keys[h.key].beforeLogin && c.produce.answer == nil {
-		if ok, err := c.loggedIn(); !ok {
+		if ok, err := c.loggedIn(); !ok || c.heldByQuota(kmsg.Key(h.key)) {
 			return false, err
 		}
 	}
@@ -267,17 +267,3 @@ func (c *conn) Consumes() bool { return c.fetches }
 
 // Probe implements serving.Client. Kafka's protocol has no ping, and its producers hold no place that another could want.
 func (c *conn) Probe(done func(alive bool)) { done(!c.Gone()) }
-
-// authorize returns nil if the client's role has a permission. It may block.
-func (c *conn) authorize(ctx context.Context, r authz.Request) error {
-	if a := c.front.core.Catalog.Authorizer; a.Authorizes() {
-		return a.Authorize(ctx, c.login.identity, r)
-	}
-	return nil
-}
-
-// may is authorize for the many items of a list. It does not block, and may lag behind a grant by a moment.
-func (c *conn) may(r authz.Request) bool {
-	a := c.front.core.Catalog.Authorizer
-	return !a.Authorizes() || a.AuthorizeByWatch(c.login.identity, r) == nil
-}

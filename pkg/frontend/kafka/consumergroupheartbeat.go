@@ -13,6 +13,7 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/security/authz"
 )
 
 // ConsumerGroupHeartbeat looks the member's topics up each time. That is how a group learns of new topics and partitions.
@@ -58,11 +59,13 @@ func (c *conn) resolveSubscription(
 	ctx context.Context, req *kmsg.ConsumerGroupHeartbeatRequest, beat *group.ConsumerHeartbeat,
 ) (code int16, err error) {
 	sub := &beat.Subscription
-	if joins := req.MemberEpoch == 0; !joins {
+	if joins := req.MemberEpoch == 0; joins {
+		err = c.authorize(ctx, authz.Request{Need: authz.UseGroup, Name: req.Group})
+	} else {
 		*sub, err = c.front.groups.Subscription(ctx, c.groupCaller(), beat.Member)
-		if err != nil {
-			return c.groupCode(0, err), err
-		}
+	}
+	if err != nil {
+		return c.groupCode(0, err), err
 	}
 	if req.SubscribedTopicNames != nil {
 		sub.Names = req.SubscribedTopicNames
@@ -70,7 +73,7 @@ func (c *conn) resolveSubscription(
 	if req.SubscribedTopicRegex != nil {
 		sub.Regex = *req.SubscribedTopicRegex
 	}
-	for i, t := range c.consumableTopics(ctx, req.Group, len(sub.Names), func(i int) topicRef {
+	for i, t := range c.consumableTopics(ctx, describing(req.Group), len(sub.Names), func(i int) topicRef {
 		return topicRef{name: sub.Names[i]}
 	}) {
 		if t.err == nil {
@@ -88,7 +91,7 @@ func (c *conn) resolveSubscription(
 	}
 	all, err := c.front.recentTopics.get(ctx, c.front)
 	for _, t := range all {
-		if pattern(c.front.kafkaName(t.Name)) && c.may(consumeWith(t.Name, req.Group)) {
+		if pattern(c.front.kafkaName(t.Name)) && c.may(describing(req.Group).on(t.Name)) {
 			beat.Topics = append(beat.Topics, asGroupTopic(t))
 		}
 	}

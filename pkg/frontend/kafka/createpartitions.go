@@ -16,7 +16,7 @@ func handleCreatePartitions(ctx context.Context, c *conn, req *kmsg.CreatePartit
 	errs := administer(ctx, req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic },
 		func(ctx context.Context, i int) error {
 			wanted := &req.Topics[i]
-			t, err := c.describe(ctx, wanted.Topic, authz.TenantAdmin)
+			t, err := c.describe(ctx, wanted.Topic, authz.AddPartitions)
 			switch n := int(wanted.Count); {
 			case err != nil:
 				return err

@@ -43,7 +43,7 @@ func handleCreateTopics(ctx context.Context, c *conn, req *kmsg.CreateTopicsRequ
 func (c *conn) createTopic(
 	ctx context.Context, t *kmsg.CreateTopicsRequestTopic, validateOnly bool, out *kmsg.CreateTopicsResponseTopic,
 ) error {
-	info, err := c.describe(ctx, t.Topic, authz.TenantAdmin)
+	info, err := c.describe(ctx, t.Topic, authz.CreateTopic)
 	if !errors.Is(err, catalog.ErrNoSuchTopic) {
 		return cmp.Or(err, fmt.Errorf("%s: %w", t.Topic, catalog.ErrTopicExists))
 	}
@@ -78,6 +78,10 @@ func (c *conn) createTopic(
 	}
 	out.NumPartitions, out.ReplicationFactor = int32(partitions), topicconfig.ReplicationFactor(&made.Own,
 		c.front.own.ReplicationFactor)
+	if !c.may(authz.OnTopic(authz.DescribeConfigs, name, "")) {
+		out.ConfigErrorCode = codeTopicNotAuthorized
+		return nil
+	}
 	for _, e := range made.Entries() {
 		out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: e.Name, Value: &e.Value, Source: int8(e.Source)})
 	}

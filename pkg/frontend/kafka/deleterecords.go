@@ -23,7 +23,7 @@ func handleDeleteRecords(ctx context.Context, c *conn, req *kmsg.DeleteRecordsRe
 	}
 	results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(keys))
 	confirmOwner := c.front.confirmOwner(ctx)
-	c.openPartitions(ctx, keys, authz.TenantAdmin, func(i int, p openPartition, err error) {
+	c.openPartitions(ctx, keys, authz.DeleteRecords, func(i int, p openPartition, err error) {
 		var start int64
 		if err == nil {
 			err = confirmOwner(&p)

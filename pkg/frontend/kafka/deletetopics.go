@@ -28,7 +28,7 @@ func handleDeleteTopics(ctx context.Context, c *conn, req *kmsg.DeleteTopicsRequ
 		resp.Topics = append(resp.Topics, out)
 	}
 	errs := administer(ctx, refs, itself, func(ctx context.Context, i int) error {
-		t, err := c.describeRef(ctx, refs[i], authz.TenantAdmin, unlearned)
+		t, err := c.describeRef(ctx, refs[i], authz.DeleteTopic, unlearned)
 		if err != nil {
 			return err
 		}

@@ -21,6 +21,9 @@ func handleDescribeCluster(ctx context.Context, c *conn, req *kmsg.DescribeClust
 	}
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 	defer cancel()
+	if req.IncludeClusterAuthorizedOperations {
+		resp.ClusterAuthorizedOperations = c.clusterOperations(ctx)
+	}
 	resp.ClusterID = c.front.own.ClusterID(ctx)
 	for _, n := range sortedNodes(c.front.nodes.live(ctx, c.Listener)) {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: n.id, Host: n.host, Port: n.port})

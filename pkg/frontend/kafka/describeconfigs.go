@@ -16,8 +16,7 @@ import (
 // maxConfigResources bounds those of one request, since the answer for each is a hundred times its size.
 const maxConfigResources = 20_000
 
-// DescribeConfigs shows the configs of a topic to those who may use it. Of a broker it shows the defaults for new topics, which
-// are no secret, to every client.
+// DescribeConfigs shows the configs of a topic to those who may use it. Of a broker it shows the defaults for new topics.
 func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
@@ -56,12 +55,15 @@ func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfi
 
 func (c *conn) configEntries(ctx context.Context, kind kmsg.ConfigResourceType, name string) ([]topicconfig.Entry, error) {
 	if kind == kmsg.ConfigResourceTypeBroker {
+		if err := c.onCluster(ctx, authz.SeeBrokerConfigs); err != nil {
+			return nil, err
+		}
 		return c.front.brokerEntries(ctx, name)
 	}
 	if kind != kmsg.ConfigResourceTypeTopic {
 		return nil, fmt.Errorf("%w: only topics and brokers have configs, not resources of type %d", errBadRequest, kind)
 	}
-	info, err := c.describe(ctx, name, authz.Lookup)
+	info, err := c.describe(ctx, name, authz.DescribeConfigs)
 	if err != nil {
 		return nil, err
 	}

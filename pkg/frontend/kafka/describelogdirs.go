@@ -18,6 +18,10 @@ func handleDescribeLogDirs(ctx context.Context, c *conn, req *kmsg.DescribeLogDi
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
 	resp, dir := kmsg.NewPtrDescribeLogDirsResponse(), kmsg.NewDescribeLogDirsResponseDir()
+	if err := c.onCluster(ctx, authz.SeeBrokers); err != nil {
+		resp.ErrorCode, _ = adminResult(err)
+		return resp
+	}
 	topics, err := c.topicsOfLogDirs(ctx, req)
 	dir.Dir = logDir
 	if err != nil {

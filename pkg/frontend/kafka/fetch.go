@@ -11,6 +11,8 @@ import (
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/txnbuffer"
+	"geminga/pkg/security/authz"
+	"geminga/pkg/security/quota"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -58,6 +60,7 @@ type fetchedPartition struct {
 // The first batch comes even if it is beyond the limits. There are no sessions. See abortedList for read_committed.
 func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Response {
 	f := &fetched{FetchResponse: kmsg.NewPtrFetchResponse(), request: req, showsMarkers: c.showsMarkers(req)}
+	req.MaxBytes = c.withinQuota(req.MaxBytes)
 	var keys []partitionKey
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -70,7 +73,7 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 	}
 	wait := time.NewTimer(min(maxFetchWait, time.Duration(req.MaxWaitMillis)*time.Millisecond))
 	defer wait.Stop()
-	readers, errs := c.openReaders(ctx, keys)
+	readers, errs := c.openReaders(ctx, keys, authz.Consume)
 	for i := range f.partitions {
 		f.partitions[i].begin(c, readers[i], errs[i])
 	}
@@ -89,6 +92,7 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 			p.hideGapAtEnd()
 		}
 	}
+	f.ThrottleMillis = c.spend(quota.Consumer, f.bytes)
 	return f
 }
 
@@ -299,7 +303,7 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 // encode appends the response. The pieces take over the references of the batches.
 func (f *fetched) encode(w writer) (_ []byte, pieces []piece) {
 	version, next := f.request.Version, f.partitions
-	w.int32(0) // throttle time
+	w.int32(f.ThrottleMillis)
 	if version >= 7 {
 		w.int16(0)
 		w.int32(0) // no session

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -23,8 +24,7 @@ const (
 // codeNoTransactions is CLUSTER_AUTHORIZATION_FAILED, the one code after which all clients stop and show the message.
 const codeNoTransactions = 31
 
-// FindCoordinator names the broker of a group or a transactional id, or the one that should take it. It tells nothing of either,
-// so it needs no permission.
+// FindCoordinator names the broker of a group or a transactional id, or the one that should take it.
 func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, ownerPatience)
 	defer cancel()
@@ -36,11 +36,13 @@ func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinat
 	switch req.CoordinatorType {
 	case groupKey:
 		resp.Coordinators = c.findCoordinators(ctx, keys, coordinator.TopicOf)
+		c.refuseKeys(ctx, resp.Coordinators, authz.DescribeGroup, codeGroupNotAuthorized)
 	case transactionKey:
 		if c.front.core.Transactions != nil {
 			resp.Coordinators = c.findCoordinators(ctx, keys, func(id string) string {
 				return transactions.TopicOf(transactions.CoordinatorOf(id))
 			})
+			c.refuseKeys(ctx, resp.Coordinators, authz.DescribeTransactionalID, codeTransactionalIDDenied)
 			break
 		}
 		c.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", c.clientID, "reason", errNoTransactions)
@@ -54,6 +56,16 @@ func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinat
 			one.NodeID, one.Host, one.Port
 	}
 	return resp
+}
+
+// refuseKeys takes back the answers that the client may not have. Of all its requests, only this one can tell it why.
+func (c *conn) refuseKeys(ctx context.Context, found []kmsg.FindCoordinatorResponseCoordinator, need authz.Need, code int16) {
+	for i, f := range found {
+		if err := c.authorize(ctx, authz.Request{Need: need, Name: f.Key}); isDenial(err) {
+			c.Warn(ingress.KindNotAdmitted, "Kafka request denied", "client", c.clientID, "reason", err)
+			found[i] = noCoordinators([]string{f.Key}, code, err.Error())[0]
+		}
+	}
 }
 
 func noCoordinators(keys []string, code int16, why string) []kmsg.FindCoordinatorResponseCoordinator {

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/security/acl"
+	"geminga/pkg/security/authz"
 )
 
 func handleListGroups(ctx context.Context, c *conn, req *kmsg.ListGroupsRequest) kmsg.Response {
@@ -54,15 +56,12 @@ func handleDescribeGroups(ctx context.Context, c *conn, req *kmsg.DescribeGroups
 			}
 		}
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-			g.AuthorizedOperations = groupOperations
+			g.AuthorizedOperations = c.authorizedOperations(ctx, acl.Group, authz.Request{Name: id})
 		}
 		resp.Groups = append(resp.Groups, g)
 	}
 	return resp
 }
-
-// groupOperations are what may be done with a group by whoever may see it.
-const groupOperations = 1<<kmsg.ACLOperationRead | 1<<kmsg.ACLOperationDelete | 1<<kmsg.ACLOperationDescribe
 
 func notFound(d *group.Description, wantedType string) *string {
 	if d.State == group.StateDead {
@@ -83,9 +82,9 @@ func handleConsumerGroupDescribe(ctx context.Context, c *conn, req *kmsg.Consume
 			g.ErrorCode, g.ErrorMessage = int16(group.GroupIDNotFound), notFound(&d, group.TypeConsumer)
 		default:
 			g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = d.State, d.Generation, d.Generation, d.Protocol
-			g.Members = c.describeConsumers(d.Members)
+			g.Members = c.describeConsumers(id, d.Members)
 			if req.IncludeAuthorizedOperations {
-				g.AuthorizedOperations = groupOperations
+				g.AuthorizedOperations = c.authorizedOperations(ctx, acl.Group, authz.Request{Name: id})
 			}
 		}
 		resp.Groups = append(resp.Groups, g)
@@ -93,7 +92,9 @@ func handleConsumerGroupDescribe(ctx context.Context, c *conn, req *kmsg.Consume
 	return resp
 }
 
-func (c *conn) describeConsumers(members []group.MemberDescription) (out []kmsg.ConsumerGroupDescribeResponseGroupMember) {
+func (c *conn) describeConsumers(
+	groupID string, members []group.MemberDescription,
+) (out []kmsg.ConsumerGroupDescribeResponseGroupMember) {
 	const consumerMember = 1
 	names := map[group.TopicID]string{}
 	for _, m := range members {
@@ -103,7 +104,7 @@ func (c *conn) describeConsumers(members []group.MemberDescription) (out []kmsg.
 	}
 	assignment := func(partitions []group.Partition) (a kmsg.Assignment) {
 		for id, indexes := range byTopicID(partitions) {
-			if name, ok := names[id]; ok {
+			if name, ok := names[id]; ok && c.sees(groupID, name) {
 				a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{
 					TopicID: id, Topic: c.front.shownName(name), Partitions: indexes,
 				})
@@ -152,7 +153,7 @@ func handleOffsetDelete(ctx context.Context, c *conn, req *kmsg.OffsetDeleteRequ
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	partitions := map[string][]int32{}
 	var names []string // of resp.Topics, as the groups know them
-	for i, topic := range c.consumableTopics(ctx, req.Group, len(req.Topics), func(i int) topicRef {
+	for i, topic := range c.consumableTopics(ctx, reading(req.Group), len(req.Topics), func(i int) topicRef {
 		return topicRef{name: req.Topics[i].Topic}
 	}) {
 		t := &req.Topics[i]

@@ -98,37 +98,38 @@ func (c *conn) groupClient() group.Client {
 }
 
 func (c *conn) groupCaller() coordinator.Caller {
-	who := coordinator.Caller{Role: c.login.identity.Role}
-	if !c.may(authz.Request{Need: authz.Superuser}) {
-		who.MayConsume = func(ctx context.Context, topic, groupID string) error {
-			_, err := c.consumableName(ctx, topic, groupID)
-			return err
-		}
-	}
-	return who
+	return coordinator.Caller{Identity: c.login.identity, Authorizer: c.front.core.Catalog.Authorizer}
 }
 
-// consumeWith is the permission to use a group on a topic. To the rules an empty name is no subscription at all, so the group of
-// that name, which can hold offsets, takes the permission for every subscription.
-func consumeWith(name naming.TopicName, groupID string) authz.Request {
-	if groupID == "" {
-		return authz.OnTopic(authz.ConsumeAll, name, "")
-	}
-	return authz.OnTopic(authz.Consume, name, groupID)
+// groupUse is a group, with what a request needs on the topics that it names.
+type groupUse struct {
+	id   string
+	need authz.Need
 }
 
-// consumableName translates the name of a topic that the client may consume in a group, whether it exists or not.
-func (c *conn) consumableName(ctx context.Context, topic, groupID string) (naming.TopicName, error) {
+func reading(groupID string) groupUse    { return groupUse{groupID, authz.Consume} }
+func describing(groupID string) groupUse { return groupUse{groupID, authz.DescribeOffsets} }
+
+func (g groupUse) on(name naming.TopicName) authz.Request { return authz.InGroup(g.need, name, g.id) }
+
+// sees reports whether the client is shown that a group has a topic, which is given by its full name.
+func (c *conn) sees(groupID, topic string) bool {
+	name, err := naming.ParseTopicName(topic)
+	return err == nil && c.may(describing(groupID).on(name))
+}
+
+// consumableName translates the name of a topic that the client may use in a group, whether it exists or not.
+func (c *conn) consumableName(ctx context.Context, topic string, g groupUse) (naming.TopicName, error) {
 	name, err := c.front.topicName(topic)
 	if err != nil {
 		return name, fmt.Errorf("%w: %w", errBadName, err)
 	}
-	return name, c.authorize(ctx, consumeWith(name, groupID))
+	return name, c.authorize(ctx, g.on(name))
 }
 
 // consumableTopic is consumableName with what the topic is now. One that does not exist has no partitions.
-func (c *conn) consumableTopic(ctx context.Context, topic, groupID string) (group.Topic, error) {
-	name, err := c.consumableName(ctx, topic, groupID)
+func (c *conn) consumableTopic(ctx context.Context, topic string, g groupUse) (group.Topic, error) {
+	name, err := c.consumableName(ctx, topic, g)
 	if err != nil {
 		return group.Topic{}, err
 	}
@@ -149,7 +150,7 @@ type askedTopic struct {
 	err error
 }
 
-func (c *conn) consumableTopics(ctx context.Context, groupID string, n int, ref func(i int) topicRef) []askedTopic {
+func (c *conn) consumableTopics(ctx context.Context, g groupUse, n int, ref func(i int) topicRef) []askedTopic {
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 	defer cancel()
 	topics, unlearned := make([]askedTopic, n), c.front.learnIDs(ctx, n, ref)
@@ -159,7 +160,7 @@ func (c *conn) consumableTopics(ctx context.Context, groupID string, n int, ref 
 			r.name, t.err = c.front.nameOfID(r.id, unlearned)
 		}
 		if t.err == nil {
-			t.Topic, t.err = c.consumableTopic(ctx, r.name, groupID)
+			t.Topic, t.err = c.consumableTopic(ctx, r.name, g)
 		}
 		if t.err == nil && r.byID && t.ID != r.id {
 			t.err = errUnknownTopicID

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"geminga/pkg/frontend/kafka/accessadmin"
 )
 
 // apiKey is a request that clients may send, in the versions from least to most.
@@ -49,9 +51,14 @@ func keyTable() []apiKey {
 		kmsg.ListPartitionReassignments: serve(0, 0, handleListPartitionReassignments),
 		kmsg.AlterPartitionAssignments:  serve(0, 1, handleAlterPartitionReassignments),
 		kmsg.ElectLeaders:               serve(0, 2, handleElectLeaders),
-		kmsg.DescribeACLs:               serve(0, 3, handleDescribeACLs),
-		kmsg.CreateACLs:                 serve(0, 3, handleCreateACLs),
-		kmsg.DeleteACLs:                 serve(0, 3, handleDeleteACLs),
+
+		kmsg.DescribeACLs:                 serveAccess(0, 3, accessadmin.Call.DescribeACLs),
+		kmsg.CreateACLs:                   serveAccess(0, 3, accessadmin.Call.CreateACLs),
+		kmsg.DeleteACLs:                   serveAccess(0, 3, accessadmin.Call.DeleteACLs),
+		kmsg.DescribeUserSCRAMCredentials: serveAccess(0, 0, accessadmin.Call.DescribeUsers),
+		kmsg.AlterUserSCRAMCredentials:    serveAccess(0, 0, accessadmin.Call.AlterUsers),
+		kmsg.DescribeClientQuotas:         serveAccess(0, 1, accessadmin.Call.DescribeQuotas),
+		kmsg.AlterClientQuotas:            serveAccess(0, 1, accessadmin.Call.AlterQuotas),
 
 		kmsg.FindCoordinator:        serve(0, 5, handleFindCoordinator),
 		kmsg.JoinGroup:              serve(0, 9, handleJoinGroup),

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -26,7 +27,7 @@ func handleListOffsets(ctx context.Context, c *conn, req *kmsg.ListOffsetsReques
 			keys, times = append(keys, partitionKey{topicRef{name: t.Topic}, p.Partition}), append(times, p.Timestamp)
 		}
 	}
-	readers, errs := c.openReaders(ctx, keys)
+	readers, errs := c.openReaders(ctx, keys, authz.DescribeOffsets)
 	results := make([]kmsg.ListOffsetsResponseTopicPartition, len(keys))
 	confirmOwner := c.front.confirmOwner(ctx)
 	jobs.All(len(keys), func(i int) {

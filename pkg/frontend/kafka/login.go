@@ -1,8 +1,10 @@
 package kafka
 
 import (
-	"geminga/pkg/security/auth"
 	"time"
+
+	"geminga/pkg/security/auth"
+	"geminga/pkg/security/scram"
 )
 
 // loginState is how far a connection has come with its authentication.
@@ -24,8 +26,9 @@ const (
 // login is the authentication of one connection. It does no I/O.
 type login struct {
 	state     loginState
-	bySASL    bool   // the listener demands it
-	mechanism string // of the last SaslHandshake
+	bySASL    bool            // the listener demands it
+	mechanism string          // of the last SaslHandshake
+	exchange  *scram.Exchange // between the two rounds of SCRAM
 	identity  auth.Identity
 	admitted  bool // a login has succeeded; that stays true while the client logs in again
 }
@@ -52,7 +55,7 @@ func (l *login) check(now time.Time) error {
 }
 
 func (l *login) handshake(mechanism string, version int16) {
-	l.mechanism = mechanism
+	l.mechanism, l.exchange = mechanism, nil
 	l.state = loginBeforeAuthenticate
 	if version == 0 {
 		l.state = loginBeforeRawToken

@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/frontend/kafka/topicconfig"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/security/acl"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
 )
@@ -45,7 +46,14 @@ func handleMetadata(ctx context.Context, c *conn, req *kmsg.MetadataRequest) kms
 	}
 	leaders := c.front.leadersOf(ctx, topics, live)
 	for _, t := range topics {
-		resp.Topics = append(resp.Topics, c.front.metadataOf(ctx, t, leaders, brokers))
+		topic := c.front.metadataOf(ctx, t, leaders, brokers)
+		if req.IncludeTopicAuthorizedOperations && t.err == nil {
+			topic.AuthorizedOperations = c.authorizedOperations(ctx, acl.Topic, authz.OnTopic("", t.info.Name, ""))
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	if req.IncludeClusterAuthorizedOperations {
+		resp.AuthorizedOperations = c.clusterOperations(ctx)
 	}
 	return resp
 }
@@ -150,7 +158,7 @@ func (c *conn) describeOrCreate(ctx context.Context, name string, create bool) (
 	if auto.Partitions != nil {
 		partitions = int(*auto.Partitions)
 	}
-	if err := checkNewName(t.Name); err != nil {
+	if err := cmp.Or(c.authorize(ctx, authz.OnTopic(authz.CreateByUse, t.Name, "")), checkNewName(t.Name)); err != nil {
 		return t, err
 	}
 	policies := topicconfig.New(nil, c.front.core.Options.MaxMessageSize).Own

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/security/authz"
 )
 
 // commitByIDSince is the version from which OffsetCommit and OffsetFetch name topics by their ids.
@@ -16,14 +17,16 @@ const commitByIDSince = 10
 
 // OffsetCommit stores the offsets that have no fault of their own, all of them or none.
 func handleOffsetCommit(ctx context.Context, c *conn, req *kmsg.OffsetCommitRequest) kmsg.Response {
-	return c.commitOffsets(ctx, req, func(commit group.Commit) int16 {
+	return c.commitOffsets(ctx, req, 0, func(commit group.Commit) int16 {
 		return c.groupCode(c.front.groups.Commit(ctx, c.groupCaller(), commit))
 	})
 }
 
+// commitOffsets answers each partition with refusal, unless that is 0.
 func (c *conn) commitOffsets(
-	ctx context.Context, req *kmsg.OffsetCommitRequest, store func(group.Commit) int16,
+	ctx context.Context, req *kmsg.OffsetCommitRequest, refusal int16, store func(group.Commit) int16,
 ) *kmsg.OffsetCommitResponse {
+	refusal = cmp.Or(refusal, c.groupCode(0, c.authorize(ctx, authz.Request{Need: authz.UseGroup, Name: req.Group})))
 	commit := group.Commit{
 		Member:    group.Member{Group: req.Group, ID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.Generation},
 		Retention: time.Duration(min(max(req.RetentionTimeMillis, 0), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond,
@@ -32,11 +35,11 @@ func (c *conn) commitOffsets(
 	ref := func(i int) topicRef {
 		return refIn(req.Version >= commitByIDSince, req.Topics[i].Topic, req.Topics[i].TopicID)
 	}
-	for i, topic := range c.consumableTopics(ctx, req.Group, len(req.Topics), ref) {
+	for i, topic := range c.consumableTopics(ctx, reading(req.Group), len(req.Topics), ref) {
 		t := &req.Topics[i]
 		answer := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
-			code := c.offsetCode(topic, p.Partition)
+			code := cmp.Or(refusal, c.offsetCode(topic, p.Partition))
 			if code == 0 && len(orEmpty(p.Metadata)) > group.MaxOffsetMetadata {
 				code = int16(group.OffsetMetadataTooLarge)
 			}

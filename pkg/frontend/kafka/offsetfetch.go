@@ -61,6 +61,7 @@ func (c *conn) fetchOffsets(
 	}
 	byTopic := offsetsByTopic(offsets, stable)
 	if req.Topics == nil {
+		maps.DeleteFunc(byTopic, func(name string, _ map[int32]fetchedOffset) bool { return !c.sees(req.Group, name) })
 		for _, name := range slices.Sorted(maps.Keys(byTopic)) {
 			all := kmsg.OffsetFetchRequestGroupTopic{Topic: c.front.shownName(name), Partitions: slices.Sorted(maps.Keys(byTopic[name]))}
 			all.TopicID = byTopic[name][all.Partitions[0]].TopicID
@@ -105,13 +106,13 @@ func (c *conn) askedForOffsets(
 	ctx context.Context, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic, byID bool,
 ) []askedTopic {
 	if byID {
-		return c.consumableTopics(ctx, groupID, len(topics), func(i int) topicRef {
+		return c.consumableTopics(ctx, describing(groupID), len(topics), func(i int) topicRef {
 			return topicRef{id: topics[i].TopicID, byID: true}
 		})
 	}
 	asked := make([]askedTopic, len(topics))
 	for i, t := range topics {
-		name, err := c.consumableName(ctx, t.Topic, groupID)
+		name, err := c.consumableName(ctx, t.Topic, describing(groupID))
 		asked[i] = askedTopic{group.Topic{Name: name.String()}, err}
 	}
 	return asked

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"geminga/pkg/security/authz"
 )
 
 // OffsetForLeaderEpoch tells where an epoch has ended. Nothing that a client has seen is ever truncated, so for every epoch
@@ -16,7 +18,7 @@ func handleOffsetForLeaderEpoch(ctx context.Context, c *conn, req *kmsg.OffsetFo
 		for i, p := range t.Partitions {
 			keys[i] = partitionKey{topicRef{name: t.Topic}, p.Partition}
 		}
-		readers, errs := c.openReaders(ctx, keys)
+		readers, errs := c.openReaders(ctx, keys, authz.DescribeOffsets)
 		out := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for i, p := range t.Partitions {
 			result := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/security/quota"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
 )
@@ -27,8 +28,10 @@ var errMustRetry = errors.New("an idempotent producer has to send a batch again,
 // produceRequest is a Produce that is read in place.
 type produceRequest struct {
 	header
-	acks   int16
-	topics reader // at their array
+	transactionalID []byte
+	acks            int16
+	topics          reader // at their array
+	throttleMillis  int32  // for its answer
 }
 
 func (p *produceRequest) byID() bool { return p.version >= 13 }
@@ -86,8 +89,7 @@ func (c *conn) handleProduce(root *eventloop.Root, h header, r reader) (handled 
 	}
 	r.flexible = h.version >= 9
 	r.skipTags()
-	r.string() // the transactional id: the producer id in the batches says as much
-	p := produceRequest{header: h, acks: r.int16()}
+	p := produceRequest{header: h, transactionalID: r.string(), acks: r.int16()}
 	r.int32() // the timeout
 	p.topics = r
 	st := &c.produce
@@ -104,6 +106,7 @@ func (c *conn) handleProduce(root *eventloop.Root, h header, r reader) (handled 
 		if !c.checkBatches(root, &p) {
 			return false, nil
 		}
+		p.throttleMillis = c.spend(quota.Producer, len(p.topics.b))
 		c.prepareAnswer(&p)
 	}
 	at := 0
@@ -193,7 +196,7 @@ func (c *conn) prepareAnswer(p *produceRequest) {
 		}
 		return true
 	})
-	w.int32(0) // throttle time
+	w.int32(p.throttleMillis)
 	w.noTags()
 	st.answer.buf, st.answer.waiting, st.answer.silent = w.b, 1, p.acks == 0
 }

@@ -100,6 +100,8 @@ func (c *conn) refusalOf(p *produceRequest, h *kafkabatch.Header, records []byte
 		return errTooLarge
 	case h.Codec == kafkabatch.Zstd && p.version < 7:
 		return kafkabatch.ErrCodec
+	case h.Transactional && !c.mayUseTransactionalID(p.transactionalID):
+		return errTransactionalID
 	}
 	return nil
 }

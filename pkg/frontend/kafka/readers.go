@@ -23,6 +23,14 @@ type partitionReader struct {
 	lastBatch int // the size of the last batch that it has read
 	reached   *reached
 	marker    *schemabridge.Marker
+	checked   authz.Need // the last that the client was found to meet
+}
+
+func (r *partitionReader) allows(c *conn, need authz.Need) bool {
+	if r.checked != need && c.may(authz.OnTopic(need, r.loaded.Name, "")) {
+		r.checked = need
+	}
+	return r.checked == need
 }
 
 // reached is how far a connection has read a partition. It outlasts the partition's reader.
@@ -40,7 +48,7 @@ type readers struct {
 }
 
 // openReaders returns a reader or an error for each partition. It blocks while any has to be opened.
-func (c *conn) openReaders(ctx context.Context, keys []partitionKey) ([]*partitionReader, []error) {
+func (c *conn) openReaders(ctx context.Context, keys []partitionKey, need authz.Need) ([]*partitionReader, []error) {
 	rs := &c.readers
 	changes, _ := c.front.core.Catalog.Authorizer.GrantChanges()
 	if changes != rs.grants || rs.byKey == nil || len(rs.byKey) > maxReaders {
@@ -49,7 +57,7 @@ func (c *conn) openReaders(ctx context.Context, keys []partitionKey) ([]*partiti
 	found, errs := make([]*partitionReader, len(keys)), make([]error, len(keys))
 	var missing []int
 	for i, key := range keys {
-		if r := rs.byKey[key]; r != nil && c.front.core.Topics.Serving(r.loaded.FullName) == r.loaded {
+		if r := rs.byKey[key]; r != nil && c.front.core.Topics.Serving(r.loaded.FullName) == r.loaded && r.allows(c, need) {
 			found[i] = r
 		} else {
 			missing = append(missing, i)
@@ -62,10 +70,10 @@ func (c *conn) openReaders(ctx context.Context, keys []partitionKey) ([]*partiti
 	for n, i := range missing {
 		missingKeys[n] = keys[i]
 	}
-	c.openPartitions(ctx, missingKeys, authz.Consume, func(n int, p openPartition, err error) {
+	c.openPartitions(ctx, missingKeys, need, func(n int, p openPartition, err error) {
 		errs[missing[n]] = err
 		if err == nil {
-			found[missing[n]] = &partitionReader{openPartition: p}
+			found[missing[n]] = &partitionReader{openPartition: p, checked: need}
 		}
 	})
 	for _, i := range missing {

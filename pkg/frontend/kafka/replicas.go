@@ -61,7 +61,7 @@ func handleAlterPartitionReassignments(ctx context.Context, c *conn, req *kmsg.A
 }
 
 func (c *conn) changeFactor(ctx context.Context, t *kmsg.AlterPartitionAssignmentsRequestTopic, mayChange bool) error {
-	info, err := c.describe(ctx, t.Topic, authz.TenantAdmin)
+	info, err := c.describe(ctx, t.Topic, authz.Reassign)
 	if err != nil {
 		return err
 	}
@@ -95,18 +95,21 @@ func (c *conn) changeFactor(ctx context.Context, t *kmsg.AlterPartitionAssignmen
 }
 
 // ListPartitionReassignments has nothing to list, since a reassignment copies no messages.
-func handleListPartitionReassignments(context.Context, *conn, *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
-	return kmsg.NewPtrListPartitionReassignmentsResponse()
+func handleListPartitionReassignments(ctx context.Context, c *conn, _ *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
+	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
+	resp.ErrorCode, resp.ErrorMessage = adminResult(c.onCluster(ctx, authz.SeeBrokers))
+	return resp
 }
 
 // ElectLeaders is never needed: the first replica that Metadata shows is the leader.
-func handleElectLeaders(_ context.Context, _ *conn, req *kmsg.ElectLeadersRequest) kmsg.Response {
+func handleElectLeaders(ctx context.Context, c *conn, req *kmsg.ElectLeadersRequest) kmsg.Response {
 	resp := kmsg.NewPtrElectLeadersResponse()
+	resp.ErrorCode, _ = adminResult(c.onCluster(ctx, authz.ElectLeaders))
 	for _, t := range req.Topics {
 		out := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
 		for _, index := range t.Partitions {
 			out.Partitions = append(out.Partitions, kmsg.ElectLeadersResponseTopicPartition{
-				Partition: index, ErrorCode: codeElectionNotNeeded,
+				Partition: index, ErrorCode: cmp.Or(resp.ErrorCode, codeElectionNotNeeded),
 			})
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/security/auth"
+	"geminga/pkg/security/scram"
 )
 
 const (
@@ -42,19 +44,30 @@ func (c *conn) logInByCertificate() {
 		credentials = auth.Credentials{Method: auth.MethodTLS, Certificate: chain[0]}
 	}
 	c.pause()
-	c.aside(func() { c.refusal = c.authenticate(c.ctx, credentials) }, func() { c.ending = c.refusal })
+	c.aside(func() { c.refusal = c.endLogin(c.identify(credentials)) }, func() { c.ending = c.refusal })
 }
 
-// authenticate blocks. Without authentication in the broker, any credentials pass, as they do for Pulsar's clients.
-func (c *conn) authenticate(ctx context.Context, credentials auth.Credentials) (err error) {
-	var id auth.Identity
-	if a := c.front.core.Options.Authenticator; a != nil {
-		ctx, cancel := context.WithTimeout(ctx, loginTimeout)
-		defer cancel()
-		id, err = a.Connect(ctx, credentials, auth.Original{})
+// identify blocks. Without authentication in the broker, any credentials pass, as they do for Pulsar's clients.
+func (c *conn) identify(credentials auth.Credentials) (auth.Identity, error) {
+	a := c.front.core.Options.Authenticator
+	if a == nil {
+		return auth.Identity{}, nil
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, loginTimeout)
+	defer cancel()
+	return a.Connect(ctx, credentials, auth.Original{})
+}
+
+// endLogin admits the client, unless there is an error. On a broker that has just started, it waits until all permissions are
+// known: lists would lack what the client may see.
+func (c *conn) endLogin(id auth.Identity, err error) error {
+	ctx, cancel := context.WithTimeout(c.ctx, loginTimeout)
+	defer cancel()
+	if err == nil && c.front.core.Catalog.Authorizer.AwaitWatches(ctx) != nil {
+		err = auth.ErrUnavailable
 	}
 	if err == nil {
-		err = c.login.accept(id)
+		err = c.login.accept(id.From(c.Remote))
 	}
 	if err != nil {
 		c.Warn(ingress.KindAuthentication, "Kafka connection closed: authentication failed", "client", c.clientID, "error", err)
@@ -65,7 +78,7 @@ func (c *conn) authenticate(ctx context.Context, credentials auth.Credentials) (
 // SaslHandshake chooses the mechanism, at first and again before the credentials expire.
 func handleSASLHandshake(_ context.Context, c *conn, req *kmsg.SASLHandshakeRequest) kmsg.Response {
 	resp := kmsg.NewPtrSASLHandshakeResponse()
-	resp.SupportedMechanisms = []string{mechanismPlain, mechanismBearer}
+	resp.SupportedMechanisms = []string{mechanismPlain, mechanismBearer, string(scram.SHA256), string(scram.SHA512)}
 	switch {
 	case !c.login.bySASL:
 		resp.ErrorCode, resp.SupportedMechanisms = codeIllegalSASLState, nil
@@ -78,13 +91,14 @@ func handleSASLHandshake(_ context.Context, c *conn, req *kmsg.SASLHandshakeRequ
 }
 
 // SaslAuthenticate checks the credentials, and tells how long they last. After a failure the connection closes.
-func handleSASLAuthenticate(ctx context.Context, c *conn, req *kmsg.SASLAuthenticateRequest) kmsg.Response {
+func handleSASLAuthenticate(_ context.Context, c *conn, req *kmsg.SASLAuthenticateRequest) kmsg.Response {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	if c.login.state != loginBeforeAuthenticate {
 		resp.ErrorCode, resp.ErrorMessage, c.refusal = codeIllegalSASLState, new("SaslHandshake must come first"), errNotLoggedIn
 		return resp
 	}
-	c.refusal = c.logIn(ctx, req.SASLAuthBytes)
+	reply, err := c.logIn(string(req.SASLAuthBytes))
+	resp.SASLAuthBytes, c.refusal = []byte(reply), err
 	switch {
 	case errors.Is(c.refusal, auth.ErrUnavailable):
 		return noAnswer{resp} // clients take a failed authentication as final
@@ -96,21 +110,70 @@ func handleSASLAuthenticate(ctx context.Context, c *conn, req *kmsg.SASLAuthenti
 	return resp
 }
 
-// rawLogin is SaslAuthenticate for the oldest clients: an empty frame says that it has succeeded.
+// rawLogin is SaslAuthenticate for the oldest clients: a frame with the reply, which may be empty, says that it has succeeded.
 func (c *conn) rawLogin(message []byte, a *answer) error {
-	c.refusal = c.logIn(c.ctx, message)
-	if c.refusal == nil {
-		a.buf = append(a.buf, 0, 0, 0, 0)
+	reply, err := c.logIn(string(message))
+	c.refusal = err
+	if err == nil {
+		a.buf = append(append(a.buf, 0, 0, 0, 0), reply...)
 	}
 	return nil
 }
 
-func (c *conn) logIn(ctx context.Context, message []byte) error {
-	credentials, err := credentialsIn(c.login.mechanism, string(message))
-	if err != nil {
-		return err
+// logIn takes one message of the client's.
+func (c *conn) logIn(message string) (reply string, _ error) {
+	switch mechanism := c.login.mechanism; {
+	case mechanism == mechanismPlain || mechanism == mechanismBearer:
+		return "", c.endLogin(c.identifyBy(mechanism, message))
+	case c.login.exchange == nil:
+		return c.beginSCRAM(scram.Mechanism(mechanism), message)
 	}
-	return c.authenticate(ctx, credentials)
+	reply, err := c.login.exchange.Finish(message)
+	var id auth.Identity
+	if a := c.front.core.Options.Authenticator; a != nil {
+		id, err = a.AfterSCRAM(c.login.exchange.User, err)
+	}
+	return reply, c.endLogin(id, err)
+}
+
+// beginSCRAM needs a stored user even without authentication in the broker, since the client demands the server's proof.
+func (c *conn) beginSCRAM(mechanism scram.Mechanism, message string) (string, error) {
+	exchange, err := scram.Begin(message)
+	if err != nil {
+		return "", c.endLogin(auth.Identity{}, err)
+	}
+	credential, err := c.front.core.Catalog.Access.Credential(c.ctx, exchange.User, mechanism)
+	if err != nil {
+		return "", c.endLogin(auth.Identity{}, fmt.Errorf("%w: %w", auth.ErrUnavailable, err))
+	}
+	c.login.exchange = exchange
+	return exchange.Challenge(credential), nil
+}
+
+func (c *conn) identifyBy(mechanism, message string) (auth.Identity, error) {
+	credentials, err := credentialsIn(mechanism, message)
+	if err != nil {
+		return auth.Identity{}, err
+	}
+	id, err := c.identify(credentials)
+	if actsAs := authorizationID(mechanism, message); err == nil && actsAs != "" && id.Role != "" && actsAs != id.Role {
+		err = scram.ErrOtherUser
+	}
+	return id, err
+}
+
+// authorizationID returns whom the client wants to act as, if that is not itself. Some clients repeat their user name there,
+// which beside a token is not the role.
+func authorizationID(mechanism, message string) string {
+	if mechanism == mechanismBearer {
+		header, _, _ := strings.Cut(message, "\x01")
+		_, name, _ := strings.Cut(strings.TrimSuffix(header, ","), ",a=")
+		return scram.Unescape(name)
+	}
+	if fields := strings.Split(message, "\x00"); fields[0] != fields[1] {
+		return fields[0]
+	}
+	return ""
 }
 
 // credentialsIn reads the message of RFC 4616 or RFC 7628. A password is a token if it begins with "token:", as with Pulsar's

@@ -30,6 +30,7 @@ type produceState struct {
 	byID      map[uint64]*sender
 	failed    map[partitionKey]error // could not be opened for the present request
 	grants    int64                  // Authorizer.GrantChanges when the senders were last checked
+	allowedID string                 // a transactional id that the role has been found to have since then
 
 	// A request that a publish rate has held back goes on where it was.
 	answer *answer
@@ -155,12 +156,24 @@ func (c *conn) closeRevoked() {
 	if changes == c.produce.grants || !known {
 		return
 	}
-	c.produce.grants = changes
+	c.produce.grants, c.produce.allowedID = changes, ""
 	for _, s := range c.produce.byID {
 		if !c.may(authz.OnTopic(authz.Produce, s.Loaded.Name, "")) {
 			c.closeSender(s)
 		}
 	}
+}
+
+// mayUseTransactionalID stops a producer at once when an ACL is revoked. Whose the producer id is, its coordinator checks.
+func (c *conn) mayUseTransactionalID(id []byte) bool {
+	if len(id) > 0 && string(id) == c.produce.allowedID {
+		return true
+	}
+	if !c.may(authz.Request{Need: authz.UseTransactionalID, Name: string(id)}) {
+		return false
+	}
+	c.produce.allowedID = string(id)
+	return true
 }
 
 // inbox is a connection as topics see it. It gathers their receipts, and is posted to the loop once for any number of them.

@@ -19,22 +19,24 @@ var stateNames = []string{
 	txnstate.Committed: "CompleteCommit", txnstate.Aborted: "CompleteAbort", "Dead", "PrepareEpochFence",
 }
 
-// DescribeTransactions shows a transactional id to the role that owns it.
+// DescribeTransactions shows a transactional id to the role that owns it, and to those that an ACL allows.
 func handleDescribeTransactions(ctx context.Context, c *conn, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
+	ctx, cancel := context.WithTimeoutCause(ctx, txnPatience, errTxnWaits)
+	defer cancel()
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	for _, id := range distinct(req.TransactionalIDs, itself) {
 		var p txnstate.ProducerInfo
-		err := c.inSession(ctx, id, -1, -1, func(ctx context.Context, from txnstate.Session) (err error) {
-			p, err = c.front.core.Transactions.Producer(ctx, from.Caller, id)
-			return err
-		})
+		who, err := c.txnCaller(ctx, authz.DescribeTransactionalID, id)
+		if err == nil {
+			p, err = c.front.core.Transactions.Producer(ctx, who, id)
+		}
 		state := kmsg.DescribeTransactionsResponseTransactionState{
 			TransactionalID: id, ErrorCode: c.txnCode(err, true), StartTimestamp: -1,
 		}
 		if err == nil {
 			state.State, state.TimeoutMillis = stateNames[p.Status], int32(p.Timeout.Milliseconds())
 			state.ProducerID, state.ProducerEpoch, state.Topics = p.Producer.ID, p.Producer.Epoch,
-				c.front.partitionsOf(p.Transaction.Members)
+				c.partitionsOf(p.Transaction.Members)
 		}
 		if opened := p.Transaction.Opened; !opened.IsZero() {
 			state.StartTimestamp = opened.UnixMilli()
@@ -44,11 +46,12 @@ func handleDescribeTransactions(ctx context.Context, c *conn, req *kmsg.Describe
 	return resp
 }
 
-func (f *Frontend) partitionsOf(members []txnstate.Member) (topics []kmsg.DescribeTransactionsResponseTransactionStateTopic) {
+func (c *conn) partitionsOf(members []txnstate.Member) (topics []kmsg.DescribeTransactionsResponseTransactionStateTopic) {
 	byTopic := map[string][]int32{}
 	for _, m := range members {
-		if name, err := naming.ParseTopicName(m.Topic); err == nil && m.Kind == txnstate.Partition {
-			shown := f.kafkaName(name.Partitioned())
+		name, err := naming.ParseTopicName(m.Topic)
+		if err == nil && m.Kind == txnstate.Partition && c.may(authz.OnTopic(authz.Lookup, name, "")) {
+			shown := c.front.kafkaName(name.Partitioned())
 			byTopic[shown] = append(byTopic[shown], int32(max(0, name.Partition)))
 		}
 	}
@@ -72,7 +75,7 @@ func handleListTransactions(ctx context.Context, c *conn, req *kmsg.ListTransact
 	if s == nil {
 		return resp
 	}
-	all, err := s.Producers(ctx, s.Caller(c.login.identity))
+	all, err := c.visibleProducers(ctx)
 	if err != nil {
 		resp.ErrorCode = codeCoordinatorLoading
 	}
@@ -93,14 +96,24 @@ func handleListTransactions(ctx context.Context, c *conn, req *kmsg.ListTransact
 	return resp
 }
 
+func (c *conn) visibleProducers(ctx context.Context) ([]txnstate.ProducerInfo, error) {
+	core, id := c.front.core, c.login.identity
+	who := core.Transactions.Caller(id)
+	all, err := core.Transactions.Producers(ctx, txnstate.Caller{Superuser: true})
+	return slices.DeleteFunc(all, func(p txnstate.ProducerInfo) bool {
+		d := core.Catalog.Authorizer.DecideByWatch(id, authz.Request{Need: authz.DescribeTransactionalID, Name: p.TransactionalID})
+		return d.Err != nil || d.OnlyOwn && !who.May(p.Owner)
+	}), err
+}
+
 // WriteTxnMarkers is how kafka-transactions aborts a transaction in one partition. Here the whole transaction is aborted, by its
-// coordinator, so that it cannot commit without that partition. It is for superusers.
+// coordinator, so that it cannot commit without that partition.
 func handleWriteTxnMarkers(ctx context.Context, c *conn, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
 	resp, s := kmsg.NewPtrWriteTxnMarkersResponse(), c.front.core.Transactions
 	for _, m := range req.Markers {
 		var code int16
 		switch {
-		case s == nil || !c.may(authz.Request{Need: authz.Superuser}):
+		case s == nil || !c.may(authz.Request{Need: authz.AlterCluster}) && !c.may(authz.Request{Need: authz.ActAsBroker}):
 			code = codeNoTransactions
 		case m.Committed:
 			code = codePolicyViolation

@@ -41,6 +41,7 @@ var txnCodes = []struct {
 	err  error
 	code int16
 }{
+	{authz.ErrDenied, codeTransactionalIDDenied},
 	{txnstate.ErrOtherRole, codeTransactionalIDDenied},
 	{errNoTransactions, codeTransactionalIDDenied},
 	{txnstate.ErrUnknownProducer, codeInvalidProducerMapping},
@@ -82,18 +83,35 @@ func (c *conn) txnCode(err error, knowsFenced bool) int16 {
 
 var errTxnWaits = errors.New("the coordinator has not answered in time")
 
+// txnCaller returns who the client is to the coordinator of a transactional id, if it may ask that at all.
+func (c *conn) txnCaller(ctx context.Context, need authz.Need, transactionalID string) (txnstate.Caller, error) {
+	s := c.front.core.Transactions
+	if s == nil {
+		return txnstate.Caller{}, errNoTransactions
+	}
+	who, d := s.Caller(c.login.identity), c.decide(ctx, authz.Request{Need: need, Name: transactionalID})
+	who.TakesOver = d.Err == nil && d.ACL != nil
+	return who, d.Err
+}
+
+// txnRefusal returns the code that comes before those of a request's topics, or 0.
+func (c *conn) txnRefusal(ctx context.Context, transactionalID string) int16 {
+	_, err := c.txnCaller(ctx, authz.UseTransactionalID, transactionalID)
+	return c.txnCode(err, true)
+}
+
 // inSession runs a request of a transactional producer.
 func (c *conn) inSession(
 	ctx context.Context, transactionalID string, id int64, epoch int16, do func(context.Context, txnstate.Session) error,
 ) error {
-	s := c.front.core.Transactions
-	if s == nil {
-		return errNoTransactions
+	who, err := c.txnCaller(ctx, authz.UseTransactionalID, transactionalID)
+	if err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, txnPatience, errTxnWaits)
 	defer cancel()
 	from := txnstate.Session{
-		Caller: s.Caller(c.login.identity), TransactionalID: transactionalID, Producer: txnstate.Producer{ID: id, Epoch: epoch},
+		Caller: who, TransactionalID: transactionalID, Producer: txnstate.Producer{ID: id, Epoch: epoch},
 	}
 	from.Connected = c.accepted
 	return do(ctx, from)
@@ -104,6 +122,10 @@ func (c *conn) inSession(
 func handleInitProducerID(ctx context.Context, c *conn, req *kmsg.InitProducerIDRequest) kmsg.Response {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	if req.TransactionalID == nil {
+		if isDenial(c.onCluster(ctx, authz.GetProducerID)) { // it is no secret, so the metadata need not answer
+			resp.ErrorCode = codeClusterDenied
+			return resp
+		}
 		var random [8]byte
 		_, _ = rand.Read(random[:]) // never fails
 		resp.ProducerID, resp.ProducerEpoch = int64(binary.BigEndian.Uint64(random[:])>>1), 0
@@ -137,7 +159,8 @@ func handleAddPartitionsToTxn(ctx context.Context, c *conn, req *kmsg.AddPartiti
 			code = codeNotAttempted
 		}
 	}
-	if code == 0 && len(members) > 0 {
+	refusal := c.txnRefusal(ctx, req.TransactionalID)
+	if refusal == 0 && code == 0 && len(members) > 0 {
 		code = c.txnCode(c.inSession(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch,
 			func(ctx context.Context, from txnstate.Session) error {
 				return c.front.core.Transactions.Extend(ctx, from, members)
@@ -145,7 +168,7 @@ func handleAddPartitionsToTxn(ctx context.Context, c *conn, req *kmsg.AddPartiti
 	}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
-			t.Partitions[i].ErrorCode = cmp.Or(t.Partitions[i].ErrorCode, code)
+			t.Partitions[i].ErrorCode = cmp.Or(refusal, t.Partitions[i].ErrorCode, code)
 		}
 	}
 	return resp
@@ -176,9 +199,13 @@ func groupParticipant(groupID string) txnstate.Participant {
 	return txnstate.Participant{Kind: txnstate.Group, Topic: coordinator.TopicOf(groupID), Name: groupID}
 }
 
-// AddOffsetsToTxn adds a group. That changes nothing in the group: TxnOffsetCommit checks the permissions.
+// AddOffsetsToTxn adds a group. That changes nothing in the group: TxnOffsetCommit checks whose it is.
 func handleAddOffsetsToTxn(ctx context.Context, c *conn, req *kmsg.AddOffsetsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
+	if err := c.authorize(ctx, authz.Request{Need: authz.UseGroup, Name: req.Group}); err != nil {
+		resp.ErrorCode = cmp.Or(c.txnRefusal(ctx, req.TransactionalID), c.groupCode(0, err))
+		return resp
+	}
 	resp.ErrorCode = c.txnCode(c.inSession(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch,
 		func(ctx context.Context, from txnstate.Session) error {
 			return c.front.core.Transactions.Extend(ctx, from, []txnstate.Member{{Participant: groupParticipant(req.Group)}})
@@ -221,7 +248,7 @@ func handleTxnOffsetCommit(ctx context.Context, c *conn, req *kmsg.TxnOffsetComm
 		plain.Topics = append(plain.Topics, topic)
 	}
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
-	for _, t := range c.commitOffsets(ctx, plain, func(commit group.Commit) int16 {
+	for _, t := range c.commitOffsets(ctx, plain, c.txnRefusal(ctx, req.TransactionalID), func(commit group.Commit) int16 {
 		return c.commitInTransaction(ctx, req, commit)
 	}).Topics {
 		topic := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
@@ -237,9 +264,6 @@ func handleTxnOffsetCommit(ctx context.Context, c *conn, req *kmsg.TxnOffsetComm
 
 func (c *conn) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, commit group.Commit) int16 {
 	s := c.front.core.Transactions
-	if s == nil {
-		return codeTransactionalIDDenied
-	}
 	who := s.Caller(c.login.identity)
 	q := txn.Question{
 		Producer: txn.Producer{Kafka: true, ID: req.ProducerID, Epoch: req.ProducerEpoch}, Add: req.Version >= 5, Role: who.Role,

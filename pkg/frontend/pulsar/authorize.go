@@ -45,7 +45,13 @@ func requestOf(need authz.Need, cmd *pulsarpb.BaseCommand) (r authz.Request, err
 	case *pulsarpb.CommandProducer:
 		return topicRequest(need, body.GetTopic(), body.GetInitialSubscriptionName())
 	case *pulsarpb.CommandSubscribe:
-		return topicRequest(need, body.GetTopic(), body.GetSubscription())
+		name, err := naming.ParseTopicName(body.GetTopic())
+		return authz.ToSubscribe(name, body.GetSubscription(), body.GetDurable()), err
+	case *pulsarpb.CommandPartitionedTopicMetadata:
+		r, err = topicRequest(need, body.GetTopic(), "")
+		if body.GetMetadataAutoCreationEnabled() {
+			r = r.Creating()
+		}
 	case interface{ GetTopic() string }:
 		return topicRequest(need, body.GetTopic(), "")
 	case interface{ GetNamespace() string }:
@@ -117,7 +123,7 @@ func (c *conn) closeRevoked() {
 		}
 	}
 	for id, k := range c.consumers {
-		if revoked(authz.OnTopic(authz.Consume, k.topicName, k.subscription)) {
+		if revoked(authz.ToSubscribe(k.topicName, k.subscription, k.durable)) {
 			c.consumerClosed(id)
 		}
 	}

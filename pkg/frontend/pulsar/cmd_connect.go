@@ -52,7 +52,7 @@ func (c *conn) authenticate(req *pulsarpb.CommandConnect) {
 	checkCredentials(c, func(ctx context.Context) (auth.Identity, error) {
 		return c.server.opts.Authenticator.Connect(ctx, peer, original)
 	}, func(id auth.Identity) {
-		c.identity, c.auth.checked = id, c.IO.Loop().Now()
+		c.identity, c.auth.checked = id.From(c.Remote), c.IO.Loop().Now()
 		c.accept()
 		c.ResumeUnlessThrottled()
 	})

@@ -39,6 +39,7 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	}
 	c.BeginRequest()
 	k := &consumer{c: c, id: id, topicName: name, subscription: req.GetSubscription(), requestID: req.GetRequestId()}
+	k.durable = req.GetDurable()
 	if c.consumers == nil {
 		c.consumers = make(map[uint64]*consumer)
 	}
@@ -68,6 +69,7 @@ type consumer struct {
 	id           uint64
 	topicName    naming.TopicName
 	subscription string
+	durable      bool
 	requestID    uint64
 	state        phase
 	closeReason  error

@@ -43,6 +43,7 @@ type consumer struct {
 	topics       []naming.TopicName // as the peer has named them
 	pattern      *client.Pattern
 	subscription string
+	durable      bool
 	details      bool
 	crypto       cryptoAction
 	window       *window
@@ -75,6 +76,7 @@ func newConsumer(
 		NoCreate:   !q.flag("createTopic", true), QueueSize: c.window.size, QueueBytes: queueBytes, Allow: c.allow,
 		ConnectionGroup: consumerGroup,
 	}
+	c.durable = !o.NonDurable
 	if topic != nil {
 		c.topics = []naming.TopicName{*topic}
 	} else if err := c.parseTopics(q); err != nil {
@@ -151,7 +153,7 @@ func parseID(text string) (client.MessageID, error) {
 }
 
 func (c *consumer) needsOf(topic naming.TopicName) []authz.Request {
-	needs := []authz.Request{authz.OnTopic(authz.Consume, topic, c.subscription)}
+	needs := []authz.Request{authz.ToSubscribe(topic, c.subscription, c.durable)}
 	if c.deadLetters != nil {
 		needs = append(needs, authz.OnTopic(authz.Produce, c.deadLetters.topicFor(topic), ""))
 	}

@@ -11,7 +11,9 @@ const guardBit = 1 << 51
 // Guarded returns the number that stands for a version of an Avro record with one more field at its end, a boolean. Get knows it.
 func Guarded(version int64) int64 { return version | guardBit }
 
-func isGuarded(version int64) bool { return version > 0 && version&guardBit != 0 && !schemaid.Name(version).IsGUID() }
+func isGuarded(version int64) bool {
+	return version > 0 && version&guardBit != 0 && !schemaid.Name(version).IsGUID()
+}
 
 // CanBeGuarded reports that the schema has a Guarded form.
 func (a *AvroText) CanBeGuarded() bool { return a.root.kind == kindRecord && !a.root.holdsItself() }

@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"geminga/pkg/security/acl"
 )
 
 // Options of an Authenticator.
@@ -25,6 +28,7 @@ type Options struct {
 type Authenticator struct {
 	opts     Options
 	counters counters
+	users    atomic.Pointer[storedUsers]
 }
 
 // New needs at least one provider.
@@ -90,7 +94,8 @@ func (a *Authenticator) behindProxy(ctx context.Context, id Identity, original O
 		if err != nil {
 			return Identity{}, fmt.Errorf("the client behind the proxy: %w", err)
 		}
-		id = Identity{Role: id.Role, Original: client.Role, Forwarded: true, Method: client.Method, Expires: client.Expires}
+		id.Original, id.Forwarded = client.Role, true
+		id.Method, id.Expires, id.StoredUser = client.Method, client.Expires, client.StoredUser
 		id.Unproven = !original.hasCredentials() && original.Role != client.Role
 	}
 	return a.checkProxy(id)
@@ -107,23 +112,26 @@ func (a *Authenticator) Refresh(ctx context.Context, id Identity, data string) (
 
 // identify treats a client as anonymous if no provider has its method and there is an anonymous role.
 func (a *Authenticator) identify(ctx context.Context, c Credentials) (Identity, error) {
-	if a.opts.AnonymousRole != "" && !slices.ContainsFunc(a.opts.Providers, func(p Provider) bool {
-		return p.Method() == c.Method
-	}) {
+	id, err := a.verify(ctx, c)
+	if a.opts.AnonymousRole != "" && errors.Is(err, ErrNoCredentials) {
 		return a.anonymous(), nil
 	}
-	return a.verify(ctx, c)
+	return id, err
 }
 
 func (a *Authenticator) anonymous() Identity {
-	return Identity{Role: a.opts.AnonymousRole, Method: MethodNone}
+	return Identity{Role: a.opts.AnonymousRole, Method: MethodNone, Alias: acl.Anonymous}
 }
 
 // verify tries the providers whose method matches one of the credentials, until one accepts.
 func (a *Authenticator) verify(ctx context.Context, shown ...Credentials) (Identity, error) {
 	var refuser Provider
 	refused := ErrNoCredentials
-	for _, p := range a.opts.Providers {
+	providers := a.opts.Providers
+	if users := a.users.Load(); users != nil {
+		providers = append(slices.Clip(providers), users)
+	}
+	for _, p := range providers {
 		i := slices.IndexFunc(shown, func(c Credentials) bool { return c.Method == p.Method() })
 		if i < 0 {
 			continue
@@ -134,9 +142,11 @@ func (a *Authenticator) verify(ctx context.Context, shown ...Credentials) (Ident
 		}
 		if err == nil {
 			a.counters.count(p, who, nil)
-			return Identity{Role: who.Role, Method: p.Method(), Expires: who.Expires}, nil
+			id := Identity{Role: who.Role, Method: p.Method(), Expires: who.Expires, StoredUser: p.Name() == nameStored}
+			id.Alias = subjectIn(shown[i])
+			return id, nil
 		}
-		if refuser == nil || relevance(err) > relevance(refused) {
+		if !errors.Is(err, errNoUsers) && (refuser == nil || relevance(err) > relevance(refused)) {
 			refuser, refused = p, err
 		}
 	}

@@ -20,7 +20,25 @@ const maxBasic = 1024
 type basicProvider struct {
 	hashes  map[string]string // by user
 	decoy   string            // checked for unknown users, so that the time taken does not tell who is known
-	hashing chan struct{}     // semaphore: hashing gets at most half of the processors
+	hashing hashingSlots
+}
+
+// hashingSlots is a semaphore: the hashing of passwords gets at most half of the processors.
+type hashingSlots chan struct{}
+
+func newHashingSlots() hashingSlots { return make(hashingSlots, max(1, runtime.GOMAXPROCS(0)/2)) }
+
+func (s hashingSlots) check(ctx context.Context, fits func() bool) error {
+	select {
+	case s <- struct{}{}:
+		defer func() { <-s }()
+	case <-ctx.Done():
+		return fmt.Errorf("%w: too many passwords wait", ErrUnavailable)
+	}
+	if !fits() {
+		return errPassword
+	}
+	return nil
 }
 
 // NewBasic returns the provider of the users in an htpasswd file.
@@ -32,7 +50,7 @@ func NewBasic(source string) (Provider, error) {
 	if err != nil {
 		return nil, fmt.Errorf("basicAuthConf: %w", err)
 	}
-	p := &basicProvider{hashes: map[string]string{}, hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	p := &basicProvider{hashes: map[string]string{}, hashing: newHashingSlots()}
 	known := regexp.MustCompile(`^(\$apr1\$[^$]{1,8}\$[./0-9A-Za-z]{22}|\$2[aby]\$\d\d\$[./0-9A-Za-z]{53}|[./0-9A-Za-z]{13})$`)
 	for i, line := range strings.Split(string(textfile.Clean(content)), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
@@ -58,18 +76,12 @@ func (p *basicProvider) Authenticate(ctx context.Context, c Credentials) (Princi
 	if !ok || len(c.Data) > maxBasic {
 		return Principal{}, errNoPassword
 	}
-	select {
-	case p.hashing <- struct{}{}:
-		defer func() { <-p.hashing }()
-	case <-ctx.Done():
-		return Principal{}, fmt.Errorf("%w: too many passwords wait", ErrUnavailable)
-	}
 	hash, known := p.hashes[user]
 	if !known {
 		hash = p.decoy
 	}
-	if !matches(hash, password) || !known {
-		return Principal{}, errPassword
+	if err := p.hashing.check(ctx, func() bool { return matches(hash, password) && known }); err != nil {
+		return Principal{}, err
 	}
 	return Principal{Role: user}, nil
 }

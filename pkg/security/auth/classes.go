@@ -8,6 +8,7 @@ const (
 	nameToken  = "AuthenticationProviderToken"
 	nameBasic  = "AuthenticationProviderBasic"
 	nameOpenID = "AuthenticationProviderOpenID"
+	nameStored = "StoredUsers" // not in Pulsar, and needs no setting
 
 	providerPackage = "org.apache.pulsar.broker.authentication."
 )

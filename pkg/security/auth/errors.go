@@ -48,6 +48,8 @@ func relevance(err error) int {
 		return 1
 	case errors.Is(err, errSignature):
 		return 2
+	case errors.Is(err, ErrUnavailable):
+		return 4
 	}
 	return 3
 }

@@ -1,7 +1,9 @@
 package auth
 
 import (
+	"cmp"
 	"context"
+	"net/netip"
 	"time"
 )
 
@@ -17,6 +19,30 @@ type Identity struct {
 	Internal bool
 	Method   string    // MethodNone for the anonymous role
 	Expires  time.Time // zero: never
+	// StoredUser says that the credentials are those of a user who is stored in the cluster, and may be deleted.
+	StoredUser bool
+
+	// Alias is what Kafka would call the peer, if that is not its role: the subject of its certificate, or ANONYMOUS.
+	Alias string
+	Host  netip.Addr // of the peer
+}
+
+// Client returns the role that is acted for: behind a proxy, that of its client.
+func (id Identity) Client() string { return cmp.Or(id.Original, id.Role) }
+
+// Authenticated returns the role that Method, Expires and StoredUser are about.
+func (id Identity) Authenticated() string {
+	if id.Forwarded {
+		return id.Original
+	}
+	return id.Role
+}
+
+// From returns the identity with the Host of a peer's host:port.
+func (id Identity) From(remote string) Identity {
+	address, _ := netip.ParseAddrPort(remote) // a connection in memory has none
+	id.Host = address.Addr().Unmap().WithZone("")
+	return id
 }
 
 // Expired reports whether the credentials must be shown anew.

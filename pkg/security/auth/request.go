@@ -30,7 +30,7 @@ func (a *Authenticator) Request(r *http.Request) (Identity, error) {
 	if original := r.Header.Get(headerOriginal); original != id.Role {
 		id.Original = original
 	}
-	return a.checkProxy(id)
+	return a.checkProxy(id.From(r.RemoteAddr))
 }
 
 func credentialsOf(r *http.Request) (shown []Credentials) {
@@ -51,14 +51,17 @@ func (a *Authenticator) Methods() (methods []string) {
 	for _, p := range a.opts.Providers {
 		methods = append(methods, p.Method())
 	}
+	if users := a.users.Load(); users != nil && users.HasUsers() {
+		methods = append(methods, MethodBasic)
+	}
 	slices.Sort(methods)
 	return slices.Compact(methods)
 }
 
 // Schemes returns the values of WWW-Authenticate for a request that is refused.
 func (a *Authenticator) Schemes() (schemes []string) {
-	for _, p := range a.opts.Providers {
-		switch p.Method() {
+	for _, method := range a.Methods() {
+		switch method {
 		case MethodToken:
 			schemes = append(schemes, "Bearer")
 		case MethodBasic:

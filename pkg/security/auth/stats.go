@@ -77,6 +77,8 @@ var reasonTable = []struct {
 	{nameTLS, nil, "INVALID_CERTS"},
 	{nameBasic, errNoPassword, "INVALID_AUTH_DATA"},
 	{nameBasic, errPassword, "INVALID_TOKEN"},
+	{nameStored, ErrUnavailable, "UNKNOWN"},
+	{nameStored, nil, "INVALID_TOKEN"},
 	{nameToken, errNoToken, "INVALID_AUTH_DATA"},
 	{nameToken, errAudience, "INVALID_AUDIENCES"},
 	{nameToken, nil, "INVALID_TOKEN"},

@@ -2,6 +2,8 @@ package auth
 
 import (
 	"context"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"time"
 )
 
@@ -21,4 +23,14 @@ func (tlsProvider) Authenticate(_ context.Context, c Credentials) (Principal, er
 		return Principal{}, ErrExpired
 	}
 	return Principal{c.Certificate.Subject.CommonName, c.Certificate.NotAfter}, nil
+}
+
+// subjectIn returns the whole subject of a certificate as RFC 2253 writes it, in the certificate's own order.
+func subjectIn(c Credentials) string {
+	if c.Method != MethodTLS || c.Certificate == nil {
+		return ""
+	}
+	var subject pkix.RDNSequence
+	_, _ = asn1.Unmarshal(c.Certificate.RawSubject, &subject) // the handshake has parsed it
+	return subject.String()
 }

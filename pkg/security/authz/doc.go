@@ -1,12 +1,15 @@
-// Package authz decides what a role may do, by the rules of Pulsar's default authorization provider. It does no I/O:
-// the broker supplies the stored grants. Whatever no rule allows is denied.
+// Package authz decides what a role may do, for all protocols, by Pulsar's grants and Kafka's ACLs. It does no I/O: the broker
+// supplies what is stored. Whatever no rule allows is denied.
 //
-// Each command (broker/commands.go) and each route (admin/routes.go) has a Need. A Request adds the tenant, namespace, topic and
-// subscription that the caller names. Rules.Check then asks, in this order:
+// Each command, request and route has a Need. A Request adds what the caller names. Rules.Decide then asks, in this order:
 //
-//  1. Is the role a superuser, or an admin of the tenant?
-//  2. Has it been granted the action on the namespace or on the topic?
-//  3. May it use the subscription, by the subscription's roles and by subscriptionAuthMode? The compactor's is for admins only.
+//  1. Is the role a superuser?
+//  2. Does an ACL deny it the operation? A subscription counts as the group of the same name. (acls.go)
+//  3. Does an ACL allow it; or is the role an admin of the tenant, or has it been granted the action? (grants.go)
+//  4. May it use the subscription, by the subscription's roles and by subscriptionAuthMode? The compactor's is for admins only.
+//
+// No grant names a group or a transactional id. Where no ACL does, a role with any grant may use those that are its own or free,
+// and their coordinators know which these are: see Decision.OnlyOwn.
 //
 // docs/operating/authorization.md is the manual.
 package authz

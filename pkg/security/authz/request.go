@@ -1,33 +1,28 @@
 package authz
 
 import (
-	"fmt"
-
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/security/acl"
 )
 
-// Need is the least that a command or a route asks of its caller. The zero Need is denied to everybody.
-type Need string
-
-// A superuser meets every need, and a tenant's admin all but Superuser within the tenant.
-const (
-	AnyRole     Need = "any role"
-	Lookup      Need = "produce or consume"
-	Produce     Need = "produce"
-	Consume     Need = "consume"
-	ConsumeAll  Need = "consume with every subscription"
-	Replicate   Need = "tenant admin or replicator" // a role in Rules.Replicators that may produce
-	TenantAdmin Need = "tenant admin"
-	Superuser   Need = "superuser"
-)
-
-// Request is a need and what it is about: a topic, a namespace, a tenant, or with none of them the cluster.
+// Request is a need and what it is about: a topic, a namespace, a tenant, a Name, or with none of them the cluster.
 type Request struct {
 	Need      Need
 	Namespace naming.NamespaceName // of a tenant: only Tenant is set
 	Topic     *naming.TopicName
+	Name      string // of a group or a transactional id
+
 	// Subscription, if set, is used or created. Whatever the need, the role must then also be allowed to consume with it.
 	Subscription string
+	// NoGroupACLs says that Subscription is a reader's, which stores nothing, or a group that is checked by another request.
+	NoGroupACLs bool
+	// Creates says that the topic is created if it is missing. It then takes CreateByUse too, which the broker checks.
+	Creates bool
+	// Operation, if set, is what ACLs call the request, in place of the Need's own operation. For a namespace or a tenant, it is
+	// done to all their topics.
+	Operation acl.Operation
+	// OwnACLsOnly leaves out that an ACL on one type of resource can allow an operation on another.
+	OwnACLsOnly bool
 }
 
 // OnTopic returns the request for a topic; subscription may be empty.
@@ -35,17 +30,26 @@ func OnTopic(need Need, name naming.TopicName, subscription string) Request {
 	return Request{Need: need, Namespace: name.NamespaceName(), Topic: &name, Subscription: subscription}
 }
 
-func (r Request) lacking() string {
-	switch {
-	case r.Need == Superuser || r.Namespace.Tenant == "":
-		return "is not in superUserRoles"
-	case r.Need == TenantAdmin:
-		return fmt.Sprintf("is not an admin of the tenant %.200q", r.Namespace.Tenant)
-	case r.Need == Replicate:
-		return fmt.Sprintf("is not an admin of the tenant %.200q, nor in replicatorRoles with the permission to produce",
-			r.Namespace.Tenant)
-	case r.Topic != nil:
-		return fmt.Sprintf("has no permission to %s on %s", r.Need, r.Topic)
+// ToSubscribe returns the request of one of Pulsar's consumers, or of a reader, which is not durable.
+func ToSubscribe(name naming.TopicName, subscription string, durable bool) Request {
+	r := OnTopic(Consume, name, subscription)
+	r.NoGroupACLs = !durable
+	return r
+}
+
+// InGroup returns the request for a topic on which one of Kafka's groups is used. To the rules an empty name is no subscription
+// at all, so the group of that name, which can hold offsets, takes the permission for every subscription.
+func InGroup(need Need, name naming.TopicName, groupID string) Request {
+	if groupID == "" && need != ConsumeReserved {
+		need = ConsumeAll
 	}
-	return fmt.Sprintf("has no permission to %s on the namespace %s", r.Need, r.Namespace)
+	r := OnTopic(need, name, groupID)
+	r.NoGroupACLs = true
+	return r
+}
+
+// Creating returns the request with Creates set, if it is about a topic.
+func (r Request) Creating() Request {
+	r.Creates = r.Topic != nil && !r.Topic.IsOfCoordinators()
+	return r
 }

@@ -1,17 +1,17 @@
 package authz
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
-	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/security/acl"
 	"geminga/pkg/security/auth"
 )
 
-// ErrDenied is wrapped by every refusal. The text names the role and what it lacks, and never what exists.
+// ErrDenied is wrapped by every refusal. The text names the role and what it lacks, and never which topics exist.
 var ErrDenied = errors.New("not authorized")
 
 // Rules are a broker's settings for authorization.
@@ -22,109 +22,156 @@ type Rules struct {
 	Wildcards   bool     // a * at the start or the end of a granted role matches any text
 }
 
-// Grants is what is stored for the tenant, the namespace and the topic of a request.
+// Grants is what is stored for the tenant, the namespace and the topic of a request, and for the cluster.
 type Grants struct {
 	TenantAdmins       []string
 	Namespace, Topic   policy.Permissions
 	SubscriptionPrefix bool // a subscription's name must begin with the role
+
+	// Anywhere has, by role, the actions that are granted on any namespace or topic. Admins of tenants have all.
+	Anywhere map[string][]string
+	ACLs     *acl.Set // nil: there are none
 }
 
-// Check returns nil or an ErrDenied. Behind a proxy, both the proxy and its client must be allowed.
-func (o *Rules) Check(id auth.Identity, r Request, g Grants) error {
+// Decision is the answer to a Request.
+type Decision struct {
+	Err error // nil, or an ErrDenied
+	// OnlyOwn says that the role may use the group or the transactional id only if no other role has it.
+	OnlyOwn bool
+	// ACL is the binding that has decided, if one has.
+	ACL *acl.Binding
+
+	rule string // by which it is allowed otherwise
+}
+
+// Reason says by which rule the request is allowed or denied.
+func (d Decision) Reason() string {
+	switch {
+	case d.Err != nil:
+		return d.Err.Error()
+	case d.ACL != nil:
+		return "an ACL says: " + d.ACL.String()
+	}
+	return d.rule
+}
+
+// Check returns nil or an ErrDenied.
+func (o *Rules) Check(id auth.Identity, r Request, g Grants) error { return o.Decide(id, r, g).Err }
+
+// Decide is Check with its reason. Behind a proxy, both the proxy and its client must be allowed.
+func (o *Rules) Decide(id auth.Identity, r Request, g Grants) Decision {
 	if !o.Enabled || id.Internal {
-		return nil
+		return Decision{rule: "authorization is off"}
 	}
-	if why := o.denialReason(id.Role, r, &g); why != "" {
-		return fmt.Errorf("%w: role %.200q %s", ErrDenied, id.Role, why)
+	q := question{Rules: o, Request: r, meaning: meaningTable[r.Need], stored: &g}
+	q.operation = cmp.Or(r.Operation, q.operation)
+	q.client = acl.Client{Role: id.Role, Alias: id.Alias, Host: id.Host}
+	ofPeer := q.decide()
+	if ofPeer.Err != nil || id.Original == "" {
+		return ofPeer
 	}
-	if id.Original == "" {
-		return nil
+	q.client = acl.Client{Role: id.Original}
+	d := q.decide()
+	if d.Err != nil && id.Unproven {
+		d.Err = fmt.Errorf("%w, and is the client's role because %w", d.Err, auth.ErrNotForwarded)
 	}
-	err := o.Check(auth.Identity{Role: id.Original}, r, g)
-	if err != nil && id.Unproven {
-		return fmt.Errorf("%w, and is the client's role because %w", err, auth.ErrNotForwarded)
-	}
-	return err
+	d.OnlyOwn = d.OnlyOwn || ofPeer.OnlyOwn
+	return d
 }
 
-func (o *Rules) denialReason(role string, r Request, g *Grants) string {
+// question is a request of one role.
+type question struct {
+	*Rules
+	Request
+	meaning
+	client acl.Client
+	stored *Grants
+}
+
+func (q *question) deny(format string, args ...any) Decision {
+	return Decision{Err: fmt.Errorf("%w: role %.200q %s", ErrDenied, q.client.Role, fmt.Sprintf(format, args...))}
+}
+
+func (q *question) decide() Decision {
 	switch {
-	case role == "":
-		return "is not authenticated"
-	case r.Need == "":
-		return "asks for something that no rule allows"
-	case r.Need == AnyRole, slices.Contains(o.Superusers, role), r.Need != Superuser && slices.Contains(g.TenantAdmins, role):
-		return ""
-	case r.Need == Lookup && r.Topic != nil && r.Topic.IsOfCoordinators(): // any role may have transactions
-		return ""
-	case !o.meets(role, r, g):
-		return r.lacking()
-	case r.Subscription == "":
-		return ""
+	case q.client.Role == "":
+		return q.deny("is not authenticated")
+	case q.Need == "":
+		return q.deny("asks for something that no rule allows")
+	case slices.Contains(q.Superusers, q.client.Role):
+		return Decision{rule: "the role is in superUserRoles"}
+	case q.Need == AnyRole, q.Need == Lookup && q.Topic != nil && q.Topic.IsOfCoordinators(): // any role may have transactions
+		return Decision{rule: "any role may"}
+	case q.resource == 0:
+		return q.deny("is not in superUserRoles")
+	case q.resource == acl.Topic:
+		return q.onTopics()
 	}
-	return o.subscriptionDenial(role, r, g)
+	return q.onOthers()
 }
 
-// subscriptionDenial goes on for a role that has the right on the topic.
-func (o *Rules) subscriptionDenial(role string, r Request, g *Grants) string {
+// onTopics decides about a topic, a namespace or a tenant.
+func (q *question) onTopics() Decision {
+	onTopic, onGroup := q.topicACL(), q.subscriptionACL()
+	granted := q.grantedBy()
 	switch {
-	case r.Subscription == naming.CompactionSubscription:
-		return fmt.Sprintf("is not an admin of the tenant, and the subscription %s stands for the compacted messages", r.Subscription)
-	case strings.HasPrefix(r.Subscription, naming.ReplicatorSubscription("")):
-		return fmt.Sprintf("is not an admin of the tenant, and the subscription %.200q is the backlog for another cluster",
-			r.Subscription)
-	case r.Need != Consume:
-		r.Need = Consume
-		return o.denialReason(role, r, g)
-	case excludes(g.Namespace.Subscriptions[r.Subscription], role):
-		return fmt.Sprintf("is not among the roles of the subscription %.200q", r.Subscription)
-	case g.SubscriptionPrefix && !strings.HasPrefix(r.Subscription, role):
-		return "may use only subscriptions whose names begin with the role (subscriptionAuthMode)"
-	}
-	return ""
-}
-
-func (o *Rules) meets(role string, r Request, g *Grants) bool {
-	granted := func(action Need) bool {
-		return o.lists(g.Namespace.Roles, role, action) || r.Topic != nil && (o.lists(g.Topic.Roles, role, action) ||
-			o.lists(g.Namespace.Topics[r.Topic.String()], role, action) ||
-			o.lists(g.Namespace.Topics[r.Topic.Partitioned().String()], role, action))
-	}
-	switch r.Need {
-	case Produce, Consume:
-		return granted(r.Need)
-	case Replicate:
-		return slices.Contains(o.Replicators, role) && granted(Produce)
-	case Lookup:
-		return granted(Produce) || granted(Consume)
-	case ConsumeAll:
-		for _, roles := range g.Namespace.Subscriptions {
-			if excludes(roles, role) {
-				return false
-			}
-		}
-		return !g.SubscriptionPrefix && granted(Consume)
+	case denies(onTopic):
+		return q.by(onTopic)
+	case denies(onGroup):
+		return q.by(onGroup)
+	case granted == "" && onTopic == nil:
+		return q.lacking()
+	case q.Subscription == "":
+	case q.grant != Consume && q.grant != ConsumeReserved && q.grant != TenantAdmin:
+		consuming := *q
+		consuming.Need, consuming.meaning = Consume, meaningTable[Consume]
+		return consuming.onTopics()
+	case granted == "" && onGroup == nil && !q.NoGroupACLs:
+		return q.deny("has no ACL to read the group %.200q, which it needs for the subscription of that name", q.Subscription)
 	default:
-		return false
-	}
-}
-
-// excludes reports whether a subscription's roles leave a role out. A subscription without roles is open to all consumers.
-func excludes(roles []string, role string) bool {
-	return len(roles) > 0 && !slices.Contains(roles, role)
-}
-
-func (o *Rules) lists(actionsByRole map[string][]string, role string, action Need) bool {
-	if exact := slices.Contains(actionsByRole[role], string(action)); exact || !o.Wildcards {
-		return exact
-	}
-	for pattern, actions := range actionsByRole {
-		start, openEnd := strings.CutSuffix(pattern, "*")
-		end, openStart := strings.CutPrefix(pattern, "*")
-		if (openEnd && strings.HasPrefix(role, start) || openStart && strings.HasSuffix(role, end)) &&
-			slices.Contains(actions, string(action)) {
-			return true
+		if why := q.subscriptionDenial(); why != "" {
+			return q.deny("%s", why)
 		}
 	}
-	return false
+	return Decision{ACL: onTopic, rule: granted}
+}
+
+// onOthers decides about a group, a transactional id or the cluster.
+func (q *question) onOthers() Decision {
+	if b := q.otherACL(); b != nil {
+		return q.by(b)
+	}
+	hasACLs := q.stored.ACLs.Len() > 0
+	what := acl.Pattern{ResourceType: q.resource, Name: q.Name}
+	switch {
+	case q.grant == Superuser:
+		return q.deny("is not in superUserRoles, and has no ACL to %s the cluster", q.operation)
+	case q.grant == AnyRole && !hasACLs:
+	case !q.grantedAnywhere():
+		return q.deny("has no ACL to %s %s, and no grant that would serve instead", q.operation, what)
+	case q.grant != AnyRole && hasACLs && q.stored.ACLs.Reserved(acl.Resource{Type: q.resource, Name: q.Name}):
+		return q.deny("has no ACL to %s %s, which ACLs give to others", q.operation, what)
+	}
+	if q.resource == acl.Cluster {
+		return Decision{rule: "it takes no particular permission"}
+	}
+	return Decision{OnlyOwn: true, rule: "no ACL decides, so it belongs to the role that has used it first"}
+}
+
+func (q *question) lacking() Decision {
+	orACL := ""
+	if q.stored.ACLs.Len() > 0 && q.Topic != nil && !q.onlyDeny {
+		orACL = fmt.Sprintf(", and has no ACL to %s the topic", q.operation)
+	}
+	switch tenant := q.Namespace.Tenant; {
+	case tenant == "":
+		return q.deny("is not in superUserRoles")
+	case q.grant == TenantAdmin:
+		return q.deny("is not an admin of the tenant %.200q%s", tenant, orACL)
+	case q.grant == Replicate:
+		return q.deny("is not an admin of the tenant %.200q, nor in replicatorRoles with the permission to produce", tenant)
+	case q.Topic != nil:
+		return q.deny("has no permission to %s on %s%s", q.grant, q.Topic, orACL)
+	}
+	return q.deny("has no permission to %s on the namespace %s", q.grant, q.Namespace)
 }

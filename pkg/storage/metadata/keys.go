@@ -32,6 +32,7 @@ import (
 //	/schemaindex/<series>/<fingerprint>               decimal text: the version that has this fingerprint
 //	/registry/…                                       the schemas of Kafka's clients; see package subjects
 //	/kafka/nodes/<broker>                             its node id and the addresses of its Kafka listeners
+//	/access/…                                         ACLs, users and quotas; see package access
 //	/leftovers/<ledger>                               ledgers of a deleted topic that are still to be deleted
 //	/listeners/<service URL>                          a broker's advertisedListeners: their service URLs by name
 //	/load/brokers/<broker>                            its load as a whole; all brokers watch these
@@ -82,6 +83,9 @@ const (
 	SchemasPrefix        = "/schemas/"
 	SchemaVersionsPrefix = "/schemaversions/"
 	SchemaIndexPrefix    = "/schemaindex/"
+
+	AccessPrefix = "/access/"
+	ACLsPrefix   = AccessPrefix + "acls/"
 
 	BrokerLoadsPrefix = "/load/brokers/"
 	BundleLoadsPrefix = "/load/bundles/"

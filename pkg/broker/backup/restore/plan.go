@@ -99,6 +99,9 @@ func New(in *Input) (*Plan, error) {
 	if len(p.before) > 0 {
 		p.Notes = append(p.Notes, "These were restored from this backup before, and were left as they are now: "+some(p.before)+".")
 	}
+	if !p.scope.whole() && len(p.below(metadata.ACLsPrefix)) > 0 {
+		p.Notes = append(p.Notes, "The backup has ACLs, which only a whole restore brings back. This cluster's own ACLs apply.")
+	}
 	if p.replicated {
 		p.Notes = append(p.Notes, "Geo-replication was on in the backup, and is off here. What had not been sent is not sent.")
 	}

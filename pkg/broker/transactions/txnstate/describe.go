@@ -32,6 +32,7 @@ func (c *Coordinator) Ending(transactionalID string, id int64) uint64 {
 // ProducerInfo describes a transactional id.
 type ProducerInfo struct {
 	TransactionalID string
+	Owner           string
 	Producer        Producer
 	Timeout         time.Duration
 	Status          Status
@@ -39,7 +40,7 @@ type ProducerInfo struct {
 }
 
 func (p *producer) info() ProducerInfo {
-	info := ProducerInfo{TransactionalID: p.name, Producer: p.current, Timeout: p.timeout, Status: p.last}
+	info := ProducerInfo{TransactionalID: p.name, Owner: p.owner, Producer: p.current, Timeout: p.timeout, Status: p.last}
 	if t := p.transaction; t != nil {
 		info.Status, info.Transaction = t.Status, t.Transaction
 	}

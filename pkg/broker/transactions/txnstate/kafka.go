@@ -53,7 +53,7 @@ func (c *Coordinator) Init(now time.Time, s Session, timeout time.Duration) (Pro
 	if !returns || s.Producer == p.current {
 		next.current, next.previous = c.nextEpoch(p.current), s.Producer
 	}
-	if p.owner == "" {
+	if p.owner == "" || s.TakesOver {
 		next.owner = s.Role
 	}
 	next.timeout, next.last = timeout, Empty

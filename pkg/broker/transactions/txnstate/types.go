@@ -53,11 +53,14 @@ func (o *Options) EnsureDefaults() {
 type Caller struct {
 	Role      string
 	Superuser bool      // it may use what belongs to any role
+	TakesOver bool      // an ACL gives it the transactional id, whichever role has had that
 	Connected time.Time // when its connection was opened
 }
 
 // May reports whether the caller may use what belongs to a role. Anybody may use what was begun while nobody had a role.
-func (who Caller) May(owner string) bool { return who.Superuser || owner == "" || owner == who.Role }
+func (who Caller) May(owner string) bool {
+	return who.Superuser || who.TakesOver || owner == "" || owner == who.Role
+}
 
 // Status is how far a transaction has come.
 type Status uint8

@@ -72,13 +72,18 @@ func (c *Cluster) Delete(ctx context.Context, call Call, topics []string) error 
 	})
 }
 
-// consumable returns a topic on which the caller may use the group. Others do not learn whether it exists.
+// Check is that of kafkaadmin.Groups.
+func (c *Cluster) Check(ctx context.Context, who auth.Identity, need authz.Need, groupID string) error {
+	return c.atCoordinator(ctx, groupID, func(groups kafkaadmin.Groups) error { return groups.Check(ctx, who, need, groupID) })
+}
+
+// consumable returns a topic in which the caller may see the group's offsets. Others do not learn whether it exists.
 func (c *Cluster) consumable(ctx context.Context, call Call, topic string) (catalog.TopicInfo, error) {
 	name, err := ParseTopic(topic)
 	if err != nil {
 		return catalog.TopicInfo{}, err
 	}
-	if err := c.Authorize(ctx, call.Who, authz.OnTopic(authz.Consume, name, call.GroupID)); err != nil {
+	if err := c.Authorize(ctx, call.Who, authz.InGroup(authz.DescribeOffsets, name, call.GroupID)); err != nil {
 		return catalog.TopicInfo{}, err
 	}
 	return c.Topic(ctx, name)

@@ -14,7 +14,6 @@ import (
 
 	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/group"
-	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
@@ -302,71 +301,6 @@ func TestOffsetsGoWithTheirTopic(t *testing.T) {
 		time.Sleep(sweepInterval + time.Second)
 		if groups, err := b.List(t.Context(), anybody); err != nil || len(groups) > 0 {
 			t.Fatal(groups, err)
-		}
-	})
-}
-
-func consumerOf(role string, topics ...string) Caller {
-	return Caller{Role: role, MayConsume: func(_ context.Context, topic, _ string) error {
-		if !slices.Contains(topics, topic) {
-			return authz.ErrDenied
-		}
-		return nil
-	}}
-}
-
-func TestAGroupIsForThoseWhoMayConsumeAllItsTopics(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		b, ctx := w.broker(), t.Context()
-		m := b.joinAlone(joinOf("g", "both", "t"))
-		must(t, b.commit(m, at("u", 0, 1)))
-		b.joinAlone(joinOf("workers", "connect"))
-		for _, who := range []Caller{consumerOf("stranger"), consumerOf("one", "t"), consumerOf("other", "u")} {
-			for _, id := range []string{"g", "workers"} {
-				m.Group = id
-				var errs [10]error
-				_, errs[0] = b.Join(ctx, who, joinOf(id, who.Role))
-				_, errs[1] = b.Sync(ctx, who, group.Sync{Member: m})
-				_, errs[2] = b.Heartbeat(ctx, who, m)
-				_, errs[3] = b.Leave(ctx, who, id, []group.Member{m})
-				_, errs[4] = b.Commit(ctx, who, group.Commit{Member: m})
-				_, _, errs[5] = b.Offsets(ctx, who, m)
-				_, _, errs[6] = b.DeleteOffsets(ctx, who, id, nil)
-				_, errs[7] = b.Delete(ctx, who, id)
-				_, errs[8] = b.Describe(ctx, who, id)
-				_, errs[9] = b.ConsumerHeartbeat(ctx, who, group.ConsumerHeartbeat{Member: m})
-				for i, err := range errs {
-					if !errors.Is(err, authz.ErrDenied) {
-						t.Errorf("request %d of %s for %s: %v", i, who.Role, id, err)
-					}
-				}
-			}
-		}
-		lists := func(who Caller, want string) {
-			t.Helper()
-			groups, err := b.List(ctx, who)
-			if err != nil || len(groups) != 1 || groups[0].ID != want {
-				t.Errorf("%s lists %v, %v", who.Role, groups, err)
-			}
-		}
-		lists(consumerOf("both", "t", "u"), "g")
-		lists(consumerOf("connect"), "workers")
-		w.topics.Delete("u")
-		_, err := b.Describe(ctx, consumerOf("one", "t"), "g")
-		must(t, err)
-	})
-}
-
-func TestATopicThatComesDuringTheCheckIsCheckedToo(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		b := w.broker()
-		must(t, b.commit(outsider("g"), at("t", 0, 1)))
-		who := Caller{MayConsume: func(ctx context.Context, topic, id string) error {
-			must(t, b.commit(outsider("g"), at("u", 0, 1)))
-			return consumerOf("", "t").MayConsume(ctx, topic, id)
-		}}
-		if _, err := b.Delete(t.Context(), who, "g"); !errors.Is(err, authz.ErrDenied) {
-			t.Fatal(err)
 		}
 	})
 }

@@ -60,7 +60,7 @@ func (c *Coordinator) ConsumerHeartbeat(
 
 // Commit stores offsets.
 func (c *Coordinator) Commit(ctx context.Context, who Caller, r group.Commit) (group.Code, error) {
-	return atOnce(ctx, c, who, r.Group, func(s *group.Groups, now time.Time) group.Code { return s.Commit(now, r) })
+	return atOnce(ctx, c, who.committing(), r.Group, func(s *group.Groups, now time.Time) group.Code { return s.Commit(now, r) })
 }
 
 // Offsets is what a group has committed, and what open transactions may still commit for it.
@@ -73,7 +73,7 @@ func (c *Coordinator) Offsets(ctx context.Context, who Caller, from group.Member
 		p    *partition
 		code group.Code
 	}
-	r, err := onGroup(ctx, c, who, from.Group, func(p *partition, _ time.Time, answer func(result)) {
+	r, err := onGroup(ctx, c, who.needing(authz.DescribeGroup), from.Group, func(p *partition, _ time.Time, answer func(result)) {
 		p.Confirm() // a successor may have taken newer commits
 		offsets, code := p.Machine.Offsets(from)
 		answer(result{Offsets{offsets, p.Machine.Pending(from.Group)}, p, code})
@@ -99,7 +99,7 @@ func (c *Coordinator) DeleteOffsets(
 		subscribed []string
 		code       group.Code
 	}
-	r, err := atOnce(ctx, c, who, groupID, func(s *group.Groups, now time.Time) (r result) {
+	r, err := atOnce(ctx, c, who.needing(authz.DeleteGroup), groupID, func(s *group.Groups, now time.Time) (r result) {
 		r.subscribed, r.code = s.DeleteOffsets(now, groupID, partitions)
 		return r
 	})
@@ -108,15 +108,17 @@ func (c *Coordinator) DeleteOffsets(
 
 // Delete removes an empty group with its offsets.
 func (c *Coordinator) Delete(ctx context.Context, who Caller, groupID string) (group.Code, error) {
+	who = who.needing(authz.DeleteGroup)
 	return atOnce(ctx, c, who, groupID, func(s *group.Groups, _ time.Time) group.Code { return s.Delete(groupID) })
 }
 
 // Describe returns a group with its members.
 func (c *Coordinator) Describe(ctx context.Context, who Caller, groupID string) (group.Description, error) {
+	who = who.needing(authz.DescribeGroup)
 	return atOnce(ctx, c, who, groupID, func(s *group.Groups, _ time.Time) group.Description { return s.Describe(groupID) })
 }
 
-// List returns those groups of this broker that the caller may use. Clients ask every broker, so it takes the partitions that
+// List returns those groups of this broker that the caller may see. Clients ask every broker, so it takes the partitions that
 // have a log and no owner.
 func (c *Coordinator) List(ctx context.Context, who Caller) (all []group.Summary, _ error) {
 	stored, err := c.logs.Stored(ctx)
@@ -150,10 +152,8 @@ func (c *Coordinator) listPartition(ctx context.Context, who Caller, index int) 
 		answer(groups)
 	})
 	for _, g := range groups {
-		if err := who.check(ctx, g.ID, g.scope); err == nil {
+		if who.sees(ctx, g.ID, g.scope) {
 			allowed = append(allowed, g.Summary)
-		} else if !errors.Is(err, authz.ErrDenied) {
-			return nil, err
 		}
 	}
 	return allowed, err

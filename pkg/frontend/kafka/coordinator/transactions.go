@@ -26,7 +26,7 @@ func (c *Coordinator) CommitIn(
 	if err != nil {
 		return 0, err
 	}
-	return onPartition(ctx, c, groupAt{p, r.Group}, who, func(p *partition, _ time.Time, answer func(group.Code)) {
+	return onPartition(ctx, c, groupAt{p, r.Group}, who.committing(), func(p *partition, _ time.Time, answer func(group.Code)) {
 		answer(p.Machine.CommitIn(t, r))
 	})
 }

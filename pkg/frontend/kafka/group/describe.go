@@ -20,6 +20,7 @@ type Description struct {
 	Generation int32  // or epoch
 	Protocol   string // or assignor
 	Members    []MemberDescription
+	Owners     []string
 }
 
 // MemberDescription has the fields of its group's protocol.
@@ -67,7 +68,7 @@ func (s *Groups) Describe(id string) Description {
 	if g == nil {
 		return Description{Summary: Summary{ID: id, State: StateDead}}
 	}
-	d := Description{Summary: g.summary(), Generation: g.classic.generation}
+	d := Description{Summary: g.summary(), Generation: g.classic.generation, Owners: g.currentOwners()}
 	if g.isConsumer {
 		d.Generation, d.Protocol = g.consumers.epoch, g.consumers.assignor()
 	} else if g.classic.phase == stable {

@@ -42,6 +42,7 @@ type group struct {
 	offsets    map[string]*topicOffsets
 	subscribed map[string]bool   // the topics that members subscribe to, or did; see subscribed.go
 	pending    map[int64]pending // by producer
+	owners     []string          // see owners.go
 	scope      *Scope            // nil: to be computed
 	due        time.Time
 	revision   uint64 // see Groups.Revision

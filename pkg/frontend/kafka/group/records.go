@@ -41,8 +41,8 @@ func (s *Groups) Changes() []byte {
 func (s *Groups) Snapshot() []byte {
 	var c codec
 	for _, g := range inOrder(s.byID) {
-		if g.changedAt.IsZero() && len(g.offsets)+len(g.pending) == 0 {
-			continue // it has only handed out member ids, which are not stored
+		if !g.isStored() {
+			continue
 		}
 		g.header(c.begin(groupHeader, g.id))
 		for _, m := range inOrder(g.classic.members) {
@@ -55,12 +55,18 @@ func (s *Groups) Snapshot() []byte {
 		for _, topic := range slices.Sorted(maps.Keys(g.subscribed)) {
 			c.offsetRemoved(g.id, topic, subscribedPartition)
 		}
+		for _, role := range g.owners {
+			c.offsetRemoved(g.id, role, ownerPartition)
+		}
 		for _, p := range inOrder(g.pending) {
 			p.fields(c.begin(pendingPut, g.id))
 		}
 	}
 	return c.B
 }
+
+// isStored is false for a group that has only handed out member ids.
+func (g *group) isStored() bool { return !g.changedAt.IsZero() || len(g.offsets)+len(g.pending) > 0 }
 
 // Apply replays what Changes or Snapshot has returned. After an error the set is of no use.
 func (s *Groups) Apply(records []byte) error {
@@ -116,6 +122,7 @@ func (g *group) apply(k kind, c *codec) {
 		c.partition(&name, &partition)
 		g.dropOffset(name, partition)
 		g.applySubscribed(name, partition)
+		g.applyOwner(name, partition)
 	case pendingPut:
 		var p pending
 		p.fields(c)

@@ -8,10 +8,15 @@ import (
 // Scope is what decides who may use a group. Its lists are sorted.
 type Scope struct {
 	Topics []string // those that members subscribe to or did, and those with offsets
-	Roles  []string // of the members that name no topic, such as the workers of Kafka Connect
+	Owners []string // roles; see owners.go
 
 	subscribed []string
 	opaque     bool // a member's subscription cannot be read, so it may be to any topic
+}
+
+// Equal compares the topics and the owners.
+func (s Scope) Equal(t Scope) bool {
+	return slices.Equal(s.Topics, t.Topics) && slices.Equal(s.Owners, t.Owners)
 }
 
 // Scope returns the scope of a group, which is empty if the group does not exist.
@@ -32,16 +37,10 @@ func (g *group) currentScope() *Scope {
 			topics[name] = true
 		}
 		sc.opaque = sc.opaque || m.opaque
-		if len(m.topics) == 0 {
-			sc.Roles = append(sc.Roles, m.client.Role)
-		}
 	}
 	for _, m := range g.consumers.members {
 		for _, t := range m.topics {
 			topics[t.Name] = true
-		}
-		if len(m.topics) == 0 {
-			sc.Roles = append(sc.Roles, m.client.Role)
 		}
 	}
 	sc.subscribed = slices.Sorted(maps.Keys(topics))
@@ -52,7 +51,7 @@ func (g *group) currentScope() *Scope {
 	}
 	maps.Copy(topics, g.subscribed)
 	sc.Topics = sortedSet(slices.AppendSeq(slices.Collect(maps.Keys(topics)), maps.Keys(g.offsets)))
-	sc.Roles = sortedSet(sc.Roles)
+	sc.Owners = g.currentOwners()
 	g.scope = sc
 	return sc
 }

@@ -169,7 +169,7 @@ func (s *script) run() {
 			s.say("  %s %q %v", m.ID, m.Assignment, showPartitions(m.Assigned))
 		}
 	case "scope":
-		s.say("topics %v roles %v", s.s.Scope("g").Topics, s.s.Scope("g").Roles)
+		s.say("topics %v roles %v", s.s.Scope("g").Topics, s.s.Scope("g").Owners)
 	default:
 		s.runOnOffsets(name, from)
 	}

@@ -26,19 +26,21 @@ type Groups struct {
 	TopicName func(string) (naming.TopicName, error)
 	// Topic returns what a topic is now.
 	Topic func(context.Context, naming.TopicName) (group.Topic, error)
-	// Permission is what it takes to use a group on a topic.
-	Permission func(name naming.TopicName, groupID string) authz.Request
 }
 
 func (g *Groups) caller(id auth.Identity) coordinator.Caller {
-	who := coordinator.Caller{Role: id.Role}
-	if g.Authorizer.AuthorizeByWatch(id, authz.Request{Need: authz.Superuser}) != nil {
-		who.MayConsume = func(ctx context.Context, topic, groupID string) error {
-			_, err := g.consumable(ctx, id, topic, groupID)
-			return err
-		}
-	}
-	return who
+	return coordinator.Caller{Identity: id, Authorizer: g.Authorizer}
+}
+
+// Check implements kafkaadmin.Groups.
+func (g *Groups) Check(ctx context.Context, id auth.Identity, need authz.Need, groupID string) error {
+	return g.Coordinator.Check(ctx, g.caller(id), need, groupID)
+}
+
+// shows reports whether a caller may see a group's offsets in a topic.
+func (g *Groups) shows(id auth.Identity, topic, groupID string) bool {
+	name, err := g.TopicName(topic)
+	return err == nil && g.Authorizer.AuthorizeByWatch(id, authz.InGroup(authz.DescribeOffsets, name, groupID)) == nil
 }
 
 func (g *Groups) consumable(ctx context.Context, id auth.Identity, topic, groupID string) (naming.TopicName, error) {
@@ -46,7 +48,7 @@ func (g *Groups) consumable(ctx context.Context, id auth.Identity, topic, groupI
 	if err != nil {
 		return name, err
 	}
-	return name, g.Authorizer.Authorize(ctx, id, g.Permission(name, groupID))
+	return name, g.Authorizer.Authorize(ctx, id, authz.InGroup(authz.Consume, name, groupID))
 }
 
 // List implements kafkaadmin.Groups.
@@ -69,7 +71,9 @@ func (g *Groups) List(ctx context.Context, id auth.Identity) (all []kafkaadmin.S
 }
 
 func summaryOf(d *group.Description) kafkaadmin.Summary {
-	return kafkaadmin.Summary{ID: d.ID, State: d.State, Type: d.Type, ProtocolType: d.ProtocolType, MemberCount: len(d.Members)}
+	return kafkaadmin.Summary{
+		ID: d.ID, State: d.State, Type: d.Type, ProtocolType: d.ProtocolType, MemberCount: len(d.Members), Owners: d.Owners,
+	}
 }
 
 // Describe implements kafkaadmin.Groups.
@@ -89,7 +93,7 @@ func (g *Groups) Describe(ctx context.Context, id auth.Identity, groupID string)
 	shown = kafkaadmin.Group{Summary: summaryOf(&d), Assignor: d.Protocol, Members: []kafkaadmin.Member{},
 		Offsets: kafkaadmin.Offsets{}}
 	for _, o := range offsets.Committed {
-		if o.Offset >= 0 { // clients commit -1 for none
+		if o.Offset >= 0 && g.shows(id, o.Topic, groupID) { // clients commit -1 for none
 			shown.Offsets.Set(o.Topic, int(o.Partition), o.Offset)
 		}
 	}
@@ -185,6 +189,9 @@ func (g *Groups) deleteOffsets(ctx context.Context, id auth.Identity, groupID st
 		}
 	}
 	for _, topic := range topics {
+		if _, err := g.consumable(ctx, id, topic, groupID); err != nil {
+			return err
+		}
 		if partitions[topic] == nil {
 			return fmt.Errorf("%w with offsets in %.300s: %.200q", kafkaadmin.ErrNoGroup, topic, groupID)
 		}

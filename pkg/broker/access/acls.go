@@ -1,0 +1,119 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/security/acl"
+	"geminga/pkg/storage/metadata"
+)
+
+// ErrUnreadable says that nothing can be decided, since the ACL that this build cannot read may be a denial.
+var ErrUnreadable = errors.New("an ACL is damaged or of a newer build, so only superusers are served; the broker's log names it")
+
+func aclKey(b acl.Binding) string {
+	return keyOf(metadata.ACLsPrefix,
+		b.ResourceType.String(), b.PatternType.String(), b.Name, b.Principal, b.Host, b.Operation.String(), b.Permission.String())
+}
+
+func (s *Store) applyACLLocked(item metadata.Item) error {
+	s.revocations.Add(1)
+	s.mu.acls.Remove(s.mu.aclsByKey[item.Key])
+	delete(s.mu.aclsByKey, item.Key)
+	delete(s.mu.unreadable, item.Key)
+	if item.Version == 0 {
+		return nil
+	}
+	var b acl.Binding
+	err := decode(item, &b)
+	if err == nil {
+		err = b.Validate()
+	}
+	if err != nil {
+		s.mu.unreadable[item.Key] = true
+		return err
+	}
+	s.mu.aclsByKey[item.Key] = b
+	s.mu.acls.Add(b)
+	return nil
+}
+
+// Home returns the namespace of the topics that ACLs name without one.
+func (s *Store) Home() naming.NamespaceName { return s.opts.Home }
+
+// WithACLs calls read under a lock, so read must not block or keep the set.
+func (s *Store) WithACLs(read func(*acl.Set)) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	read(s.mu.acls)
+}
+
+// ACLs returns the bindings that are wanted, sorted.
+func (s *Store) ACLs(ctx context.Context, wanted func(acl.Binding) bool) ([]acl.Binding, error) {
+	if err := s.meta.Retry(ctx, s.CatchUp); err != nil {
+		return nil, err
+	}
+	var found []acl.Binding
+	s.WithACLs(func(set *acl.Set) { found = slices.AppendSeq(make([]acl.Binding, 0, set.Len()), set.All()) })
+	found = slices.DeleteFunc(found, func(b acl.Binding) bool { return !wanted(b) })
+	slices.SortFunc(found, acl.Compare)
+	return found, nil
+}
+
+// denialsFirst returns each binding once. A large change takes several transactions, and no Allow must be without its Deny
+// between them.
+func denialsFirst(bindings []acl.Binding) []acl.Binding {
+	return slices.Compact(slices.SortedFunc(slices.Values(bindings), func(a, b acl.Binding) int {
+		return cmp.Or(cmp.Compare(a.Permission, b.Permission), acl.Compare(a, b))
+	}))
+}
+
+// CreateACLs stores none if one is invalid or they are too many. That a binding exists is no error.
+func (s *Store) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
+	for _, b := range bindings {
+		if err := b.Validate(); err != nil {
+			return err
+		}
+	}
+	return s.change(ctx, func() (ops []metadata.Operation, _ error) {
+		missing, stored := denialsFirst(bindings), 0
+		s.WithACLs(func(set *acl.Set) { missing, stored = slices.DeleteFunc(missing, set.Has), set.Len() })
+		if len(missing) > 0 && stored+len(missing) > MaxRecords {
+			return nil, ErrTooMany
+		}
+		for _, b := range missing {
+			ops = append(ops, put(aclKey(b), b))
+		}
+		return ops, nil
+	})
+}
+
+// DeleteACLs returns those of the bindings that existed, sorted.
+func (s *Store) DeleteACLs(ctx context.Context, bindings []acl.Binding) ([]acl.Binding, error) {
+	existed := map[acl.Binding]bool{}
+	err := s.change(ctx, func() (ops []metadata.Operation, _ error) {
+		stored := denialsFirst(bindings)
+		s.WithACLs(func(set *acl.Set) {
+			stored = slices.DeleteFunc(stored, func(b acl.Binding) bool { return !set.Has(b) })
+		})
+		for _, b := range slices.Backward(stored) {
+			existed[b] = true
+			ops = append(ops, metadata.Delete(aclKey(b)))
+		}
+		return ops, nil
+	})
+	return slices.SortedFunc(maps.Keys(existed), acl.Compare), err
+}
+
+// DeleteTenant removes the ACLs on a tenant's topics: a later tenant of that name may belong to somebody else.
+func (s *Store) DeleteTenant(ctx context.Context, tenant string) error {
+	found, err := s.ACLs(ctx, func(b acl.Binding) bool { return b.Reaches(naming.NamespaceName{Tenant: tenant}, s.opts.Home) })
+	if len(found) > 0 {
+		_, err = s.DeleteACLs(ctx, found)
+	}
+	return err
+}

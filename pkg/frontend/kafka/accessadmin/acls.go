@@ -1,0 +1,188 @@
+package accessadmin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"geminga/pkg/security/acl"
+	"geminga/pkg/security/authz"
+)
+
+// maxOpenFilters bounds the filters of a request that have to look at every binding.
+const maxOpenFilters = 1000
+
+func (c Call) authorizeForACLs(ctx context.Context, need authz.Need) error {
+	if !c.Authorizer.Authorizes() {
+		return errNoAuthorization
+	}
+	return c.authorize(ctx, need)
+}
+
+// patternIn knows that version 0 of the requests has only literal names.
+func patternIn(version int16, t kmsg.ACLResourcePatternType) acl.PatternType {
+	if version == 0 {
+		return acl.Literal
+	}
+	return acl.PatternType(t)
+}
+
+// DescribeACLs lists the bindings of a filter by their resources.
+func (c Call) DescribeACLs(ctx context.Context, req *kmsg.DescribeACLsRequest) kmsg.Response {
+	filter := acl.Filter{
+		ResourceType: acl.ResourceType(req.ResourceType), PatternType: patternIn(req.Version, req.ResourcePatternType),
+		Name: req.ResourceName, Principal: req.Principal, Host: req.Host,
+		Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
+	}
+	var found []acl.Binding
+	err := cmp.Or(c.authorizeForACLs(ctx, authz.DescribeCluster), filter.Validate())
+	if err == nil {
+		found, err = c.Store.ACLs(ctx, filter.Matches)
+	}
+	resp := kmsg.NewPtrDescribeACLsResponse()
+	resp.ErrorCode, resp.ErrorMessage = result(err)
+	for i, b := range found {
+		if i == 0 || b.Pattern != found[i-1].Pattern {
+			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
+				ResourceType: kmsg.ACLResourceType(b.ResourceType), ResourceName: b.Name,
+				ResourcePatternType: kmsg.ACLResourcePatternType(b.PatternType),
+			})
+		}
+		resource := &resp.Resources[len(resp.Resources)-1]
+		resource.ACLs = append(resource.ACLs, kmsg.DescribeACLsResponseResourceACL{
+			Principal: b.Principal, Host: b.Host,
+			Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+		})
+	}
+	return resp
+}
+
+// CreateACLs stores the bindings that are valid.
+func (c Call) CreateACLs(ctx context.Context, req *kmsg.CreateACLsRequest) kmsg.Response {
+	err := c.authorizeForACLs(ctx, authz.AlterCluster)
+	faults := make([]error, len(req.Creations))
+	var valid []acl.Binding
+	for i, r := range req.Creations {
+		b := acl.Binding{
+			Pattern: acl.Pattern{
+				ResourceType: acl.ResourceType(r.ResourceType), PatternType: patternIn(req.Version, r.ResourcePatternType),
+				Name: r.ResourceName,
+			},
+			Principal: r.Principal, Host: r.Host, Operation: acl.Operation(r.Operation), Permission: acl.Permission(r.PermissionType),
+		}
+		faults[i] = cmp.Or(err, b.Validate())
+		if faults[i] == nil {
+			valid = append(valid, b)
+		}
+	}
+	if len(valid) > 0 {
+		err = c.Store.CreateACLs(ctx, valid)
+		c.auditACLs("CreateAcls", valid, err)
+	}
+	resp := kmsg.NewPtrCreateACLsResponse()
+	resp.Results = make([]kmsg.CreateACLsResponseResult, len(faults))
+	for i, fault := range faults {
+		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = result(cmp.Or(fault, err))
+	}
+	return resp
+}
+
+func (c Call) auditACLs(request string, bindings []acl.Binding, err error) {
+	if err != nil {
+		return
+	}
+	for _, b := range bindings {
+		c.Audit.Info("Audit", "request", request, "acl", b.String())
+	}
+}
+
+// DeleteACLs names each deleted binding under one of the filters that match it.
+func (c Call) DeleteACLs(ctx context.Context, req *kmsg.DeleteACLsRequest) kmsg.Response {
+	resp := kmsg.NewPtrDeleteACLsResponse()
+	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(req.Filters))
+	filters, invalid := filtersIn(req)
+	err := cmp.Or(c.authorizeForACLs(ctx, authz.AlterCluster), invalid)
+	var deleted []acl.Binding
+	if err == nil {
+		deleted, err = c.deleteMatching(ctx, filters)
+	}
+	if err != nil {
+		code, message := result(err)
+		for i := range resp.Results {
+			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = code, message
+		}
+		return resp
+	}
+	for _, b := range deleted {
+		r := &resp.Results[filters.indexFor(b)]
+		r.MatchingACLs = append(r.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
+			ResourceType: kmsg.ACLResourceType(b.ResourceType), ResourceName: b.Name,
+			ResourcePatternType: kmsg.ACLResourcePatternType(b.PatternType), Principal: b.Principal, Host: b.Host,
+			Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+		})
+	}
+	return resp
+}
+
+func (c Call) deleteMatching(ctx context.Context, f *filters) (found []acl.Binding, err error) {
+	if len(f.open) > 0 {
+		found, err = c.Store.ACLs(ctx, func(b acl.Binding) bool { return f.indexFor(b) >= 0 })
+		if err != nil {
+			return nil, err
+		}
+	}
+	for b := range f.exact {
+		found = append(found, b)
+	}
+	found, err = c.Store.DeleteACLs(ctx, found)
+	c.auditACLs("DeleteAcls", found, err)
+	return found, err
+}
+
+// filters are those of a request, with their indexes. Tools delete thousands of bindings by exact filters, which need no search.
+type filters struct {
+	exact map[acl.Binding]int
+	open  []openFilter
+}
+
+type openFilter struct {
+	acl.Filter
+	index int
+}
+
+func filtersIn(req *kmsg.DeleteACLsRequest) (*filters, error) {
+	f := &filters{exact: map[acl.Binding]int{}}
+	for i, r := range req.Filters {
+		filter := acl.Filter{
+			ResourceType: acl.ResourceType(r.ResourceType), PatternType: patternIn(req.Version, r.ResourcePatternType),
+			Name: r.ResourceName, Principal: r.Principal, Host: r.Host,
+			Operation: acl.Operation(r.Operation), Permission: acl.Permission(r.PermissionType),
+		}
+		if err := filter.Validate(); err != nil {
+			return nil, err
+		}
+		if b, exact := filter.Exact(); exact {
+			f.exact[b] = i
+		} else {
+			f.open = append(f.open, openFilter{filter, i})
+		}
+	}
+	if len(f.open) > maxOpenFilters {
+		return nil, fmt.Errorf("%w: more than %d filters that leave a field open", acl.ErrInvalid, maxOpenFilters)
+	}
+	return f, nil
+}
+
+// indexFor returns -1 if no filter matches.
+func (f *filters) indexFor(b acl.Binding) int {
+	if i, found := f.exact[b]; found {
+		return i
+	}
+	if i := slices.IndexFunc(f.open, func(o openFilter) bool { return o.Matches(b) }); i >= 0 {
+		return f.open[i].index
+	}
+	return -1
+}

@@ -1,0 +1,67 @@
+package accessadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"geminga/pkg/broker/access"
+	"geminga/pkg/broker/catalog"
+	"geminga/pkg/security/acl"
+	"geminga/pkg/security/auth"
+	"geminga/pkg/security/authz"
+	"geminga/pkg/security/quota"
+	"geminga/pkg/security/scram"
+)
+
+// Call is what a request is served with. Its methods block.
+type Call struct {
+	Store      *access.Store
+	Authorizer *catalog.Authorizer
+	Who        auth.Identity
+	Audit      *slog.Logger // gets a line for each change
+}
+
+var (
+	// As a Kafka without an authorizer says, which tools such as MirrorMaker expect and pass over.
+	errNoAuthorization = errors.New("ACLs need authorizationEnabled=true on the brokers")
+	errMechanism       = errors.New("unknown SCRAM mechanism")
+	errDuplicate       = errors.New("the request names the same credential twice")
+)
+
+var codeTable = []struct {
+	err  error
+	code int16
+}{
+	{authz.ErrDenied, 31},        // CLUSTER_AUTHORIZATION_FAILED
+	{errMechanism, 33},           // UNSUPPORTED_SASL_MECHANISM
+	{acl.ErrInvalid, 42},         // INVALID_REQUEST
+	{quota.ErrInvalid, 42},       // the same
+	{access.ErrTooMany, 44},      // POLICY_VIOLATION
+	{access.ErrOlderBroker, 44},  // the same
+	{errNoAuthorization, 54},     // SECURITY_DISABLED
+	{access.ErrNoCredential, 91}, // RESOURCE_NOT_FOUND
+	{errDuplicate, 92},           // DUPLICATE_RESOURCE
+	{scram.ErrUnacceptable, 93},  // UNACCEPTABLE_CREDENTIAL
+}
+
+// codeTimedOut is for the errors of the metadata, after which clients may try again.
+const codeTimedOut = 7
+
+func result(err error) (code int16, message *string) {
+	if err == nil {
+		return 0, nil
+	}
+	message = new(fmt.Sprintf("%.1000s", err))
+	for _, c := range codeTable {
+		if errors.Is(err, c.err) {
+			return c.code, message
+		}
+	}
+	return codeTimedOut, message
+}
+
+func (c Call) authorize(ctx context.Context, need authz.Need) error {
+	return c.Authorizer.Authorize(ctx, c.Who, authz.Request{Need: need})
+}

@@ -1,0 +1,3 @@
+// Package quota has Kafka's byte-rate quotas: which one applies to a client, and how long the client must wait for what it has
+// sent or read. As in Kafka, each broker counts for itself.
+package quota
