@@ -250,6 +250,11 @@ campaign.bookies-race: ## a fifth of that, with the race detector and invariants
 campaign.balance: build ## 200 topics, five of them hot, while brokers come and go: the load must even out
 	$(INTEGRATION) -timeout 30m -v -run '^TestBalance$$' ./cluster -bin ../../$(BIN) -balance.phase 50s $(ARGS)
 
+SERIALIZERS ?= $(BIN)/serializers
+campaign.registry: build ## Confluent's serializers for Python, Go and Node beside Pulsar's clients, while a broker is killed
+	integration/serializers/install.sh "$(SERIALIZERS)"
+	$(INTEGRATION) -timeout 15m -v -run TestConfluentSerializers ./kafka -registry.serializers "$(abspath $(SERIALIZERS))" $(ARGS)
+
 campaign.fuzz: test.fuzz ## also the decoders of Kafka's batches, of Produce and of payloads, whose seeds make test runs
 	$(UNIT) ./pkg/messaging/kafkabatch -run '^$$' -fuzz '^FuzzDecoders$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
 	$(UNIT) ./pkg/frontend/kafka -run '^$$' -fuzz '^FuzzProduce$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
@@ -346,6 +351,9 @@ measure.scrape: ## time, memory and size of /metrics at 10,000 topics, in one pr
 
 measure.connections: build ## 10,000 idle connections, and 5,000 clients that reconnect at once
 	cd integration && $(GO) run ./cmd/connections -bin ../$(BIN) $(BENCH)
+
+measure.registry: build ## publishing with one schema in the registry, and with 100,000
+	$(INTEGRATION) -timeout 60m -v -run TestManySchemas ./kafka -registry.schemas 100000 $(ARGS)
 
 measure.websocket: build ## memory of 5,000 WebSockets, and of consumers that do not read
 	$(INTEGRATION) -v -run '^TestManySockets$$' ./scale -websocket.sockets 5000 $(BENCH)

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"os"
 	"os/exec"
@@ -28,7 +29,7 @@ type registrySite struct {
 func (s *registrySite) registrySets(more ...string) []string {
 	_, port, _ := strings.Cut(testkit.Must[string](s.t)(harness.FreeAddr()), ":")
 	s.urls = append(s.urls, "http://127.0.0.1:"+port)
-	return s.brokerSets(append(more, "schemaRegistryPort="+port, "defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1")...)
+	return s.brokerSets(append(more, "schemaRegistryPort="+port)...)
 }
 
 func standaloneWithRegistry(t *testing.T, sets ...string) *registrySite {
@@ -52,10 +53,11 @@ func (s *registrySite) sendBatch(topic string, values ...[]byte) error {
 	cl := s.client(kgo.ManualFlushing(), kgo.AllowAutoTopicCreation())
 	defer cl.Close()
 	var result kgo.FirstErrPromise
+	ctx := s.ctx()
 	for _, value := range values {
-		cl.Produce(s.ctx(), &kgo.Record{Topic: topic, Value: value}, result.Promise())
+		cl.Produce(ctx, &kgo.Record{Topic: topic, Value: value}, result.Promise())
 	}
-	testkit.AllSucceed(s.t, cl.Flush(s.ctx()))
+	testkit.AllSucceed(s.t, cl.Flush(ctx))
 	return result.Err()
 }
 
@@ -107,18 +109,20 @@ func (s *registrySite) pulsarReader(topic string, schema pulsar.Schema) pulsar.R
 	}))
 }
 
-func (s *registrySite) points(topic string, n int) (text string) {
+func (s *registrySite) points(topic string, n int) string {
+	var text strings.Builder
+	ctx := s.ctx()
 	reader := s.pulsarReader(topic, pulsar.NewAvroSchema(pointV2, nil))
 	defer reader.Close()
 	for range n {
 		var p point
-		if m := testkit.Must[pulsar.Message](s.t)(reader.Next(s.ctx())); m.GetSchemaValue(&p) != nil {
-			text += "(" + m.Properties()["kafka.undecodable"] + ")"
+		if m := testkit.Must[pulsar.Message](s.t)(reader.Next(ctx)); m.GetSchemaValue(&p) != nil {
+			fmt.Fprintf(&text, "(%s)", m.Properties()["kafka.undecodable"])
 		} else {
-			text += fmt.Sprint(p)
+			fmt.Fprint(&text, p)
 		}
 	}
-	return text
+	return text.String()
 }
 
 func TestOneSchemaForBothProtocols(t *testing.T) {
@@ -177,6 +181,34 @@ func TestOneSchemaForBothProtocols(t *testing.T) {
 		s.wantError(fmt.Sprint("with validation, ", value), s.sendBatch("t", value), kerr.InvalidRecord)
 	}
 	s.checkProtoFiles()
+	s.checkOrderOfABacklog()
+}
+
+// checkOrderOfABacklog mixes entries that are translated with others that are not, more than a connection's queue holds.
+func (s *registrySite) checkOrderOfABacklog() {
+	ids := []int{s.register("long-value", sr.Schema{Schema: pointV1}), s.register("long-value", sr.Schema{Schema: pointV2})}
+	producer := testkit.Must[pulsar.Producer](s.t)(testkit.NewClient(s.t, s.service).CreateProducer(pulsar.ProducerOptions{
+		Topic: "long", Schema: pulsar.NewAvroSchema(pointV2, nil),
+	}))
+	const rounds, each = 8, 3000
+	var want strings.Builder
+	for round := range rounds {
+		var values [][]byte
+		for i := range each {
+			version := i % 2 * (round % 2)
+			value := binary.AppendVarint(withID(ids[version], nil, make([]byte, version)...), int64(round))
+			values = append(values, binary.AppendVarint(value, int64(i)))
+			fmt.Fprint(&want, point{round, i, 0})
+		}
+		testkit.AllSucceed(s.t, s.sendBatch("long", values...))
+		testkit.Must[pulsar.MessageID](s.t)(producer.Send(s.ctx(), &pulsar.ProducerMessage{
+			Value: point{Z: round}, Key: strings.Repeat("k", 100_000),
+		}))
+		fmt.Fprint(&want, point{Z: round})
+	}
+	if got := s.points("long", rounds*(each+1)); got != want.String() {
+		s.t.Errorf("the backlog differs; it begins with %.200s", got)
+	}
 }
 
 func (s *registrySite) checkProtoFiles() {

@@ -102,9 +102,13 @@ const (
 	outagePause = 30 * time.Second
 )
 
-// refresh reads the versions if they are old. It fails only if they have never been read.
 func (h *history) refresh(ctx context.Context) error {
-	if time.Since(h.read) < historyAge || time.Since(h.failed) < outagePause {
+	return h.refreshSince(ctx, time.Now().Add(-historyAge))
+}
+
+// refreshSince reads the versions unless that has been done after a time. It fails only if they have never been read.
+func (h *history) refreshSince(ctx context.Context, since time.Time) error {
+	if h.read.After(since) || time.Since(h.failed) < outagePause {
 		return nil
 	}
 	err := h.reload(ctx)

@@ -34,23 +34,25 @@ func (b *Bridge) NewMarker(topic naming.TopicName) *Marker {
 	}
 }
 
+// Begin says that entries have been read from the log, which may be of versions that are new.
+func (m *Marker) Begin() { m.began = time.Now() }
+
 // Fetched is kafkabatch.AppendFetched with marks. It fails, rather than leave one out, while the metadata does not answer.
 func (m *Marker) Fetched(ctx context.Context, entry []byte) (batch []byte, err error) {
 	if !m.bridge.Active() {
 		return kafkabatch.AppendFetched(nil, entry), nil
 	}
-	number, isNew := kafkabatch.SchemaVersion(entry), false
+	number := kafkabatch.SchemaVersion(entry)
 	if number > m.highest { // the subject may be as new
 		if _, err := m.bridge.Subjects.Recent(ctx); err != nil {
 			return nil, err
 		}
-		m.highest, isNew = number, true
+		m.highest = number
 	}
-	m.use(m.bridge.Subjects.Cached(), isNew)
+	m.use(m.bridge.Subjects.Cached())
 	if m.subject == nil {
 		return kafkabatch.AppendFetched(nil, entry), nil
 	}
-	m.began = time.Now()
 	if err := m.refresh(ctx); err != nil {
 		return nil, err
 	}
@@ -63,20 +65,16 @@ func (m *Marker) Fetched(ctx context.Context, entry []byte) (batch []byte, err e
 	return batch, err
 }
 
-// use forgets the ids that have been deleted, and the versions if there may be more.
-func (m *Marker) use(s *subjects.State, outdated bool) {
-	if s != m.state {
-		for _, v := range m.versions {
-			mark, _ := schemaid.Find(nil, v.prefix)
-			v.marked = v.marked && (v.prefix == nil || s.Schema(mark.Name) != nil)
-		}
-		before := m.subject
-		m.state, m.subject = s, newest(s, m.names)
-		outdated = outdated || m.subject != before
+// use forgets the ids that have been deleted.
+func (m *Marker) use(s *subjects.State) {
+	if s == m.state {
+		return
 	}
-	if outdated && !m.read.IsZero() {
-		m.read = m.read.Add(-historyAge)
+	for _, v := range m.versions {
+		mark, _ := schemaid.Find(nil, v.prefix)
+		v.marked = v.marked && (v.prefix == nil || s.Schema(mark.Name) != nil)
 	}
+	m.state, m.subject = s, newest(s, m.names)
 }
 
 func (m *Marker) prefixOf(ctx context.Context, number int64, value []byte) ([]byte, error) {
@@ -85,7 +83,7 @@ func (m *Marker) prefixOf(ctx context.Context, number int64, value []byte) ([]by
 	}
 	v := m.numbered(number)
 	deleted := len(m.versions) > 0 && number < m.versions[0].Version
-	if (v == nil && !deleted || v != nil && v.form().misfits(value)) && m.read.Before(m.began) {
+	if (v == nil && !deleted || v != nil && v.form().misfits(value)) && !m.read.After(m.began) {
 		if err := m.reload(ctx); err != nil {
 			return nil, err
 		}
@@ -136,14 +134,11 @@ func (m *Marker) guess(ctx context.Context, value []byte) ([]byte, error) {
 	if m.state.SchemaOf(m.subject).Type == subjects.JSON && json.Valid(value) {
 		return schemaid.Prefix(m.subject.ID, nil), nil
 	}
+	if err := m.refreshSince(ctx, m.began); err != nil {
+		return nil, err
+	}
 	fits := func(v *version) bool { return v.form().fits(value) }
 	chosen := m.find(fits)
-	if chosen == nil && m.read.Before(m.began) && !m.isMarked(value) && time.Since(m.failed) > outagePause {
-		if err := m.reload(ctx); err != nil {
-			return nil, err
-		}
-		chosen = m.find(fits)
-	}
 	if chosen == nil {
 		return nil, nil
 	}

@@ -113,6 +113,23 @@ func (r *Registry) HideTopic(ctx context.Context, topic naming.TopicName) error 
 	return r.removeTopics(ctx, topic.String()+"\x00", false)
 }
 
+// hideUnused keeps a version only if no other subject has its id, so that topics which come and go do not fill the registry.
+func (s *State) hideUnused(subject string, out changes) error {
+	if s.UsedByClients(subject) {
+		return nil
+	}
+	err := s.remove(s.Versions(subject, false), false, out)
+	for _, v := range s.Versions(subject, true) {
+		for other := range s.Holders(v.ID) {
+			if other.Subject != subject && v.FromTopic && !s.IsReferenced(v) {
+				out.delete(v)
+				break
+			}
+		}
+	}
+	return err
+}
+
 // DeleteTopics removes for good the subjects of the topics in a tenant or a namespace, except those that others refer to.
 func (r *Registry) DeleteTopics(ctx context.Context, tenantOrNamespace string) error {
 	prefix := naming.Persistent + "://" + tenantOrNamespace + "/"
@@ -139,10 +156,10 @@ func (r *Registry) removeTopics(ctx context.Context, prefix string, permanent bo
 		n = len(left)
 		for subject := range left {
 			err := r.change(ctx, func(s *State, out changes) error {
-				if !permanent && s.UsedByClients(subject) {
-					return nil
+				if permanent {
+					return s.remove(s.Versions(subject, true), true, out)
 				}
-				return s.remove(s.Versions(subject, permanent), permanent, out)
+				return s.hideUnused(subject, out)
 			})
 			if err == nil {
 				delete(left, subject)

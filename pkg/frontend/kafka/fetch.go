@@ -205,6 +205,7 @@ func (f *fetched) readOnce(ctx context.Context, p *fetchedPartition, room int) b
 	r := p.reader
 	got := f.readEntries(p, room)
 	defer got.Release()
+	r.marker.Begin()
 	taken := 0
 	for ; taken < len(got.Entries) && (taken == 0 || r.pause() == 0); taken++ {
 		entry := &got.Entries[taken]

@@ -114,7 +114,8 @@ func (s *site) kafkaReads(version int64, value []byte) string {
 		meta.SchemaVersion = []byte{7: byte(version)}
 	}
 	entry := must(entryformat.AppendSection(entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{HasIndex: true}), meta, value))
-	_, records, _ := kafkatest.Read(must(s.bridge.NewMarker(topic).Fetched(s.t.Context(), entry)))
+	s.marker.Begin()
+	_, records, _ := kafkatest.Read(must(s.marker.Fetched(s.t.Context(), entry)))
 	decoder := schemacodec.Marked{Get: func(ctx context.Context, version int64) (*schemacodec.Schema, error) {
 		found, err := s.Catalog.Schemas.SchemaRegistry().Get(ctx, schema.IDOf(topic), version)
 		return &schemacodec.Schema{Type: found.Type.String(), Data: found.Data}, err
@@ -267,8 +268,9 @@ func TestKafkaReadsAvroMessages(t *testing.T) {
 	expect(t, "no version", s.kafkaReads(kafkabatch.NoVersion, []byte{84, 14}), `{"x":42,"y":7}`)
 	expect(t, "marked already", s.kafkaReads(kafkabatch.NoVersion, []byte{0, 0, 0, 0, 1, 2, 2, 2}), `{"z":1,"x":1,"y":1}`)
 	expect(t, "not of its version", s.kafkaReads(0, []byte{2, 4, 6}), "bare")
-	expect(t, "a new version", s.kafkaReads(must(s.declare(avroOf(record("P", "y:int", "x:int")))), []byte{84, 14}), `{"y":42,"x":7}`)
+	swapped := must(s.declare(avroOf(record("P", "y:int", "x:int"))))
 	expect(t, "no version, and two that fit", s.kafkaReads(kafkabatch.NoVersion, []byte{84, 14}), "bare")
+	expect(t, "the new version", s.kafkaReads(swapped, []byte{84, 14}), `{"y":42,"x":7}`)
 }
 
 func TestEachSideKeepsTheOthersRule(t *testing.T) {
@@ -282,8 +284,11 @@ func TestEachSideKeepsTheOthersRule(t *testing.T) {
 
 func TestSubjectsOfDeletedTopics(t *testing.T) {
 	s := start(t)
-	must(s.declare(avroOf(point)))
-	expect(t, "deleting", s.Catalog.AfterDeletion(t.Context(), topic), nil)
+	for _, name := range []naming.TopicName{topic, topic.WithLocal("u"), topic} {
+		must(s.Catalog.Schemas.ProducerSchema(t.Context(), name, avroOf(point)))
+		expect(t, "deleting", s.Catalog.AfterDeletion(t.Context(), name), nil)
+		expect(t, "versions that keep the id", s.bridge.Subjects.Cached().Size.Versions, 1)
+	}
 	s.shows("/subjects", "[]")
 	s.register("t-value", "", point3)
 	expect(t, "deleting", s.Catalog.AfterDeletion(t.Context(), topic), nil)

@@ -90,7 +90,8 @@ func TestOneSchemaInManySpellings(t *testing.T) {
 	expect(t, "the descriptor's id", s.register("text", "PROTOBUF", serialized, imported).ID, source.ID)
 	other := start(t)
 	other.register(imported.Subject, "PROTOBUF", proto3+"message Item {}")
-	s.wants(200, "POST", "/subjects/text", body("PROTOBUF", other.register("d", "PROTOBUF", serialized, imported).Text, imported))
+	expect(t, "the answer to a descriptor", other.register("d", "PROTOBUF", serialized, imported).Text, serialized)
+	s.wants(200, "POST", "/subjects/text", body("PROTOBUF", other.wants(200, "GET", "/schemas/ids/2/schema", ""), imported))
 
 	s.register("json", "JSON", `{ "type": "string", "title": "t" }`)
 	s.wants(40403, "POST", "/subjects/json", body("JSON", `{"title":"t","type":"string"}`))

@@ -24,6 +24,7 @@ type site struct {
 	cluster *bookietest.Cluster
 	bridge  *schemabridge.Bridge
 	handler *Handler
+	marker  *schemabridge.Marker // of the topic t
 	role    string
 }
 
@@ -40,6 +41,7 @@ func (s site) another(change ...func(*brokertest.Options)) *site {
 	}
 	s.Broker = brokertest.StartOn(s.t, s.cluster, append([]func(*brokertest.Options){enable}, change...)...)
 	s.bridge = s.Catalog.Schemas.Bridge
+	s.marker = s.bridge.NewMarker(topic)
 	s.handler = must(New(Options{
 		Bridge: s.bridge, Authenticator: s.Options.Authenticator, Authorizer: s.Catalog.Authorizer, Logger: slog.New(slog.DiscardHandler),
 	}))

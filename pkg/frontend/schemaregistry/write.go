@@ -29,6 +29,9 @@ func (c *call) withCandidate(use func(*subjects.State, *subjects.Candidate) (any
 		if err != nil {
 			return nil, err
 		}
+		if candidate.Schema.Descriptor != "" && c.query.Get("format") == "" { // Python keeps the answer, and can parse no text
+			c.query.Set("format", "serialized")
+		}
 		return use(s, candidate)
 	})
 }

@@ -249,10 +249,13 @@ func (p *avroPrinter) value(v any) {
 // AsJSONSchema describes the messages of a schema of the type JSON. It names the outermost fields and demands nothing of them,
 // because Pulsar's clients do not hold their JSON to its definition.
 func (a *AvroText) AsJSONSchema() string {
+	if a.root.kind != kindRecord {
+		return "{}"
+	}
 	properties := object{}
 	for _, f := range a.root.fields {
 		properties[f.name] = object{"description": f.typ.String()}
 	}
-	text, _ := json.Marshal(object{"title": a.root.label(), "properties": properties}) // only texts
+	text, _ := json.Marshal(object{"title": a.root.name, "type": "object", "properties": properties}) // only texts
 	return string(text)
 }

@@ -1,0 +1,92 @@
+package kafka
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"geminga/integration/internal/harness"
+	"geminga/integration/internal/testkit"
+)
+
+var manySchemas = flag.Int("registry.schemas", 0, "schemas of TestManySchemas; 0 skips it")
+
+// publish returns the records a second, and the broker's CPU time for each in nanoseconds.
+func (s *registrySite) publish(topic string, value []byte) (rate, cpu int) {
+	const records = 1_000_000
+	cl := s.client(kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	defer cl.Close()
+	usage := func() harness.Usage { return testkit.Must[harness.Usage](s.t)(harness.UsageOf(s.brokers[0].PID())) }
+	testkit.AllSucceed(s.t, cl.ProduceSync(s.ctx(), &kgo.Record{Topic: topic, Value: value}).FirstErr())
+	var result kgo.FirstErrPromise
+	ctx, before, began := s.ctx(), usage(), time.Now()
+	for range records {
+		cl.Produce(ctx, &kgo.Record{Topic: topic, Value: value}, result.Promise())
+	}
+	testkit.AllSucceed(s.t, cl.Flush(ctx), result.Err())
+	return int(records / time.Since(began).Seconds()), int(usage().Minus(before).CPU / records)
+}
+
+// TestManySchemas publishes in turn to a standalone with one schema and to one with many.
+func TestManySchemas(t *testing.T) {
+	if *manySchemas == 0 {
+		t.Skip("make measure WHAT=registry")
+	}
+	const versions, clients, rounds = 10, 8, 5
+	few, many := standaloneWithRegistry(t), standaloneWithRegistry(t)
+	for _, s := range []*registrySite{few, many} {
+		s.register("validated-value", sr.Schema{Schema: `"string"`})
+		s.geminga("topics", "create", "validated")
+		s.geminga("policies", "set", "validated", "schema-validation", "on")
+	}
+	registry, began := many.registry(), time.Now()
+	testkit.InParallel(t, clients, func(client int) error {
+		for subject := client; subject < *manySchemas/versions; subject += clients {
+			for version := range versions {
+				text := strings.Replace(pointV2, "Z", fmt.Sprint("Z", subject, "_", version), 1)
+				if _, err := registry.RegisterSchema(t.Context(), fmt.Sprint("t", subject, "-value"), sr.Schema{Schema: text}, -1, -1); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	t.Logf("registered %d schemas in %v", *manySchemas, testkit.Round(time.Since(began)))
+	many.brokers[0].Kill()
+	began = time.Now()
+	testkit.Restart(testkit.Deadline(t, 5*time.Minute), t, many.brokers[0])
+	testkit.AwaitTrue(t, "the last schema is served", func() bool {
+		_, err := registry.SchemaByID(many.ctx(), *manySchemas+1)
+		return err == nil
+	})
+	t.Logf("served again %v after a kill", testkit.Round(time.Since(began)))
+
+	value := withID(1, nil, append([]byte{120}, make([]byte, 60)...)...)
+	for _, topic := range []string{"plain", "validated"} {
+		var rates, times [2][rounds]int
+		for round := range rounds {
+			for i, s := range []*registrySite{few, many} {
+				rates[i][round], times[i][round] = s.publish(topic, value)
+			}
+		}
+		for i, s := range []*registrySite{few, many} {
+			t.Logf("%s, %.0f versions: records a second %v, ns of CPU for each %v, resident %s", topic,
+				testkit.MetricSum(t, s.brokers[0], "geminga_schema_registry_versions"), slices.Sorted(slices.Values(rates[i][:])),
+				slices.Sorted(slices.Values(times[i][:])), resident(s.brokers[0]))
+		}
+	}
+}
+
+func resident(p *harness.Proc) string {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
+	_, rest, _ := strings.Cut(string(status), "VmRSS:")
+	size, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(size)
+}
