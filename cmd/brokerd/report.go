@@ -51,6 +51,9 @@ func (s *server) plainPorts() (settings []string) {
 			settings = append(settings, "kafkaListeners")
 		}
 	}
+	if address, secure := s.conf.SchemaRegistryAddress(); address != "" && !secure {
+		settings = append(settings, "schemaRegistryPort")
+	}
 	slices.Sort(settings)
 	return slices.Compact(settings)
 }

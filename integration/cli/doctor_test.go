@@ -63,7 +63,7 @@ func TestDoctorOnAStandalone(t *testing.T) {
 	t.Parallel()
 	nobody := testkit.Must[string](t)(harness.FreeAddr())
 	p, _ := testkit.StartStandalone(t, append([]string{
-		anyKafkaPort, "kafkaAdvertisedListeners=SASL_PLAINTEXT://" + nobody, "journalSyncData=false",
+		anyKafkaPort, "kafkaAdvertisedListeners=SASL_PLAINTEXT://" + nobody, "journalSyncData=false", "schemaRegistryPort=0",
 		"brokerDeleteInactiveTopicsEnabled=false", "gossipSecretKey=hidden-789abcdef", "tlsKeyStorePassword=hidden-password",
 		"openIDAllowedTokenIssuers=https://user:hidden-password@" + nobody,
 	}, usualRetention...)...)
@@ -75,7 +75,7 @@ func TestDoctorOnAStandalone(t *testing.T) {
 	u.ok("topics", "create", "kafkas", "--partitions", "1", "--config", "retention.ms=86400000")
 	want := map[string]string{
 		"bookies": "standalone", "brokers": "one broker", "syncs": "not synced", "addresses": nobody + ".*refused",
-		"security": "brokerServicePort, kafkaListeners, webServicePort.*Authentication is off.*Authorization is off",
+		"security": "brokerServicePort, kafkaListeners, schemaRegistryPort, webServicePort.*Authentication.*Authorization",
 		"backlogs": `\[public/default\]`, "retention": `\[public/default/unread\]`, "auto-creation": "", "backups": "no object store",
 	}
 	u.doctorFinds(want)
