@@ -129,7 +129,7 @@ var layout = map[string]rules{
 	"frontend/kafka": {
 		"accessadmin acl auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin " +
 			"kafkabatch kafkaimport kafkareaders ledger lifecycle logerror metadata metastore naming offsetlog operate " +
-			"ownership policy quota refusal schema schemabridge scram serving statelog topic topicconfig transactions txn " +
+			"ownership policy quorum quota refusal schema schemabridge scram serving statelog topic topicconfig transactions txn " +
 			"txnbuffer txnstate", true, true,
 	},
 	"frontend/kafka/coordinator": {
@@ -137,6 +137,7 @@ var layout = map[string]rules{
 	},
 	"frontend/kafka/group":       {"recordcodec", false, false},
 	"frontend/kafka/operate":     {"auth authz catalog coordinator group kafkaadmin naming policy topicconfig", false, false},
+	"frontend/kafka/quorum":      {"bookieclient", false, false},
 	"frontend/kafka/topicconfig": {"kafkabatch kafkaimport policy", false, false},
 	"frontend/pulsar": {
 		"auth authz broker catalog entryformat eventloop executor ingress kafkabatch keyshared ledger lifecycle " +

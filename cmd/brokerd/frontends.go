@@ -21,6 +21,7 @@ func (s *server) frontends(o pulsar.Options) []broker.Frontend {
 	k.Topics = func(core *broker.Core) kafka.TopicAdmin {
 		return admin.NewTopicAdmin(core, s.peers, s.conf.CallsByTLS())
 	}
+	k.Quorum = s.client.Quorum
 	s.kafka = kafka.New(k)
 	return append(all, s.kafka)
 }

@@ -83,6 +83,24 @@ def rebalance(protocol, name):
     second.close()
 
 
+def change_protocol(assignor, name):
+    create(name, 4)
+    classic = {**PLAIN, "partition.assignment.strategy": assignor}
+    older = member(name, classic)
+    for step, settings in enumerate(2 * [{**PLAIN, "group.protocol": "consumer"}] + 3 * [classic]):
+        until("all partitions", lambda: equal(None, older.poll(0.05)) or len(older.assignment()) == 4)
+        numbers = range(100 * step, 100 * step + 100)
+        send(name, numbers)
+        equal(list(numbers), sorted(int(m.value()) for m in receive(older, 100)))
+        older.commit(asynchronous=False)
+        newer = member(name, settings)
+        until("two partitions each", lambda: equal([None, None], [older.poll(0.05), newer.poll(0.05)])
+              or len(older.assignment()) == len(newer.assignment()) == 2)
+        older.close()
+        older = newer
+    older.close()
+
+
 def group_admin(name):
     round_trip({}, name)
     admin = AdminClient(PLAIN)
@@ -174,6 +192,8 @@ else:
         "groups/rebalance": partial(rebalance, {"partition.assignment.strategy": "range"}),
         "cooperative-groups/rebalance": partial(rebalance, {"partition.assignment.strategy": "cooperative-sticky"}),
         "consumer-protocol/rebalance": partial(rebalance, {"group.protocol": "consumer"}),
+        "consumer-protocol/from-eager": partial(change_protocol, "range"),
+        "consumer-protocol/from-cooperative": partial(change_protocol, "cooperative-sticky"),
         "group-admin/describe-delete": group_admin,
         "topic-admin/create-grow-delete": topic_admin,
         **two_protocols(read_to_the_end),

@@ -118,7 +118,8 @@ final class Fixture {
 
   Consumer<String, String> member(Object... pairs) {
     settings.putAll(Map.of("group.id", name, "auto.offset.reset", "earliest", "enable.auto.commit", false));
-    if (!settings.containsKey("group.protocol")) settings.put("heartbeat.interval.ms", 200);
+    if (settings.containsKey("group.protocol") || List.of(pairs).contains("group.protocol")) settings.remove("heartbeat.interval.ms");
+    else settings.put("heartbeat.interval.ms", 200);
     Consumer<String, String> c = consumer(pairs);
     c.subscribe(List.of(name));
     return c;

@@ -19,6 +19,28 @@ final class Groups {
     Fixture.expect(first, 100, 200, 4);
   }
 
+  /** Two members restart one by one with the consumer protocol, and then with the classic one. */
+  static void changeProtocol(Fixture f, String assignor) throws Exception {
+    f.createTopic(4);
+    String strategy = "org.apache.kafka.clients.consumer." + assignor;
+    var p = f.producer();
+    var older = f.member("partition.assignment.strategy", strategy);
+    for (int step = 0; step < 5; step++) {
+      var alone = older; // an eager rebalance would make it read again what it has not committed
+      Fixture.until("all partitions", () -> {
+        Fixture.equal(0, alone.poll(Fixture.POLL).count());
+        return alone.assignment().size() == 4;
+      });
+      f.send(p, 100 * step, 100 * step + 100, 4);
+      Fixture.expect(older, 100 * step, 100 * step + 100, 4);
+      older.commitSync();
+      var newer = step < 2 ? f.member("group.protocol", "consumer") : f.member("partition.assignment.strategy", strategy);
+      share(older, newer);
+      older.close();
+      older = newer;
+    }
+  }
+
   private static void share(Consumer<String, String> a, Consumer<String, String> b) throws Exception {
     Fixture.until("two partitions each", () -> {
       Fixture.equal(0, a.poll(Fixture.POLL).count() + b.poll(Fixture.POLL).count());

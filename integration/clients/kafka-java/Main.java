@@ -32,6 +32,8 @@ public final class Main {
     Fixture.start("groups/rebalance", f -> Groups.rebalance(f, "partition.assignment.strategy", RangeAssignor.class.getName()));
     Fixture.start("cooperative-groups/rebalance", f -> Groups.rebalance(f, "partition.assignment.strategy", CooperativeStickyAssignor.class.getName()));
     if (!quick) Fixture.start("consumer-protocol/rebalance", f -> Groups.rebalance(f, "group.protocol", "consumer"));
+    if (!quick) Fixture.start("consumer-protocol/from-eager", f -> Groups.changeProtocol(f, "RangeAssignor"));
+    if (!quick) Fixture.start("consumer-protocol/from-cooperative", f -> Groups.changeProtocol(f, "CooperativeStickyAssignor"));
     Fixture.start("static-members/return", Groups::staticMember);
     Fixture.start("group-admin/describe-reset-delete", Groups::admin);
     Fixture.start("topic-admin/create-grow-delete", Topics::life);

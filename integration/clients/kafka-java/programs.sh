@@ -37,6 +37,10 @@ check_tools() {
 	check kafka-consumer-groups/delete 'was successful' groups --delete --group "$t"
 	check kafka-configs/alter Completed configs --alter --topic "$t" --add-config max.message.bytes=5000
 	check kafka-configs/describe max.message.bytes=5000 configs --describe --topic "$t"
+	check kafka-configs/brokers inter.broker.protocol.version=4.0 configs --describe --entity-type brokers --all
+	check console-tools/earliest-local "^$t:0:0" tool GetOffsetShell --topic "$t" --time earliest-local
+	check console-tools/quorum 'CurrentVoters.*BOOKIE://' tool MetadataQuorumCommand describe --status
+	[[ $VERSION == 3.* ]] || check console-tools/features 'FinalizedVersionLevel: 4.0-IV3' tool FeatureCommand describe
 	check kafka-topics/grow '' tool TopicCommand --alter --topic "$t" --partitions 3
 	check kafka-topics/describe 'PartitionCount: 3.*retention.ms=3600000' tool TopicCommand --describe --topic "$t"
 	check kafka-topics/delete '' tool TopicCommand --delete --topic "$t"

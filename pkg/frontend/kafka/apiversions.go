@@ -7,6 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// Consoles choose their requests by the version of Kafka, which they read from a config or from the feature metadata.version.
+// This is the first with the consumer protocol and KIP-890's transactions, and the last without share groups.
+const (
+	kafkaVersion  = "4.0-IV3"
+	metadataLevel = 25
+)
+
 // ApiVersions lists the keys with their versions, and learns what software the client is.
 func handleAPIVersions(_ context.Context, c *conn, req *kmsg.ApiVersionsRequest) kmsg.Response {
 	if req.ClientSoftwareName != "" {
@@ -21,13 +28,19 @@ func handleAPIVersions(_ context.Context, c *conn, req *kmsg.ApiVersionsRequest)
 			})
 		}
 	}
+	resp.FinalizedFeaturesEpoch = 1
+	addFeature(resp, "metadata.version", metadataLevel, metadataLevel)
 	if c.front.core.Transactions != nil { // clients then use KIP-890's protocol
-		const feature = "transaction.version"
-		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: feature, MinVersion: 1, MaxVersion: 2}}
-		resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: feature, MinVersionLevel: 2, MaxVersionLevel: 2}}
-		resp.FinalizedFeaturesEpoch = 1
+		addFeature(resp, "transaction.version", 1, 2)
 	}
 	return resp
+}
+
+func addFeature(resp *kmsg.ApiVersionsResponse, name string, least, level int16) {
+	resp.SupportedFeatures = append(resp.SupportedFeatures,
+		kmsg.ApiVersionsResponseSupportedFeature{Name: name, MinVersion: least, MaxVersion: level})
+	resp.FinalizedFeatures = append(resp.FinalizedFeatures,
+		kmsg.ApiVersionsResponseFinalizedFeature{Name: name, MinVersionLevel: level, MaxVersionLevel: level})
 }
 
 // unknownAPIVersion tells a newer client, in the oldest format, which versions of ApiVersions it may try.

@@ -95,7 +95,53 @@ func (f *Frontend) brokerEntries(ctx context.Context, id string) ([]topicconfig.
 		static("broker.id", id, kmsg.ConfigTypeInt),
 		static("default.replication.factor", 1, kmsg.ConfigTypeInt),
 		static("delete.topic.enable", true, kmsg.ConfigTypeBoolean),
+		static("inter.broker.protocol.version", kafkaVersion, kmsg.ConfigTypeString),
 		static("node.id", id, kmsg.ConfigTypeInt),
 		static("num.partitions", rules.DefaultPartitions, kmsg.ConfigTypeInt),
 	), nil
+}
+
+// ListConfigResources names the topics and brokers, since nothing else has configs. Version 0 asks only for clients' metrics.
+func handleListConfigResources(ctx context.Context, c *conn, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
+	ctx, cancel := context.WithTimeout(ctx, adminPatience)
+	defer cancel()
+	resp := kmsg.NewPtrListConfigResourcesResponse()
+	resp.ErrorCode, _ = adminResult(c.onCluster(ctx, authz.SeeBrokerConfigs))
+	if resp.ErrorCode != 0 {
+		return resp
+	}
+	if req.Version > 0 && len(req.ResourceTypes) == 0 {
+		req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeBroker)}
+	}
+	for _, kind := range distinct(req.ResourceTypes, itself) {
+		names, code := c.configResources(ctx, kmsg.ConfigResourceType(kind))
+		if code != 0 {
+			resp.ErrorCode, resp.ConfigResources = code, nil
+			break
+		}
+		for _, name := range names {
+			resp.ConfigResources = append(resp.ConfigResources, kmsg.ListConfigResourcesResponseConfigResource{Name: name, Type: kind})
+		}
+	}
+	return resp
+}
+
+func (c *conn) configResources(ctx context.Context, kind kmsg.ConfigResourceType) (names []string, code int16) {
+	switch kind {
+	case kmsg.ConfigResourceTypeTopic:
+		topics, err := c.allTopics(ctx)
+		code, _ = adminResult(err)
+		for _, t := range topics {
+			names = append(names, t.name)
+		}
+		slices.Sort(names)
+	case kmsg.ConfigResourceTypeBroker:
+		for _, n := range sortedNodes(c.front.nodes.live(ctx, c.Listener)) {
+			names = append(names, fmt.Sprint(n.id))
+		}
+	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeGroupConfig:
+	default:
+		code = codeUnsupportedVersion
+	}
+	return names, code
 }

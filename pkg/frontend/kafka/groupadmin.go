@@ -95,7 +95,6 @@ func handleConsumerGroupDescribe(ctx context.Context, c *conn, req *kmsg.Consume
 func (c *conn) describeConsumers(
 	groupID string, members []group.MemberDescription,
 ) (out []kmsg.ConsumerGroupDescribeResponseGroupMember) {
-	const consumerMember = 1
 	names := map[group.TopicID]string{}
 	for _, m := range members {
 		for _, t := range m.Topics {
@@ -114,13 +113,21 @@ func (c *conn) describeConsumers(
 	}
 	for _, m := range members {
 		out = append(out, kmsg.ConsumerGroupDescribeResponseGroupMember{
-			MemberID: m.ID, InstanceID: orNull(m.InstanceID), RackID: orNull(m.Rack), MemberEpoch: m.Epoch, MemberType: consumerMember,
+			MemberID: m.ID, InstanceID: orNull(m.InstanceID), RackID: orNull(m.Rack), MemberEpoch: m.Epoch, MemberType: memberType(&m),
 			ClientID: m.Client.ID, ClientHost: m.Client.Host, SubscribedTopics: m.Subscription.Names,
 			SubscribedTopicRegex: orNull(m.Subscription.Regex),
 			Assignment:           assignment(m.Assigned), TargetAssignment: assignment(m.Target),
 		})
 	}
 	return out
+}
+
+func memberType(m *group.MemberDescription) int8 {
+	const classicMember, consumerMember = 0, 1
+	if m.Classic {
+		return classicMember
+	}
+	return consumerMember
 }
 
 // byTopicID yields the indexes of sorted partitions, topic by topic.

@@ -36,7 +36,7 @@ func (f *Frontend) startGroups() {
 		Env: statelog.Env{
 			Bookies: core.Bookies, Archive: core.Stores.Reader(), Store: core.Metadata.Async, Logger: f.log, Acquire: f.bundles.Acquire,
 		},
-		TopicID: f.currentTopicID,
+		TopicID: f.currentTopicID, Topics: f.topicsNamed,
 	}
 	if core.Transactions != nil {
 		env.Abandoned = f.abandoned
@@ -83,6 +83,24 @@ func (f *Frontend) currentTopicID(ctx context.Context, topic string) (group.Topi
 		return group.TopicID{}, false, nil
 	}
 	return t.ID(), true, err
+}
+
+// topicsNamed checks no permission: a group assigns to a member only the topics with which that was admitted.
+func (f *Frontend) topicsNamed(ctx context.Context, names []string) (group.Topics, error) {
+	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
+	defer cancel()
+	topics := make([]group.Topic, len(names))
+	err := jobs.Each(len(names), func(i int) (err error) {
+		if name, bad := f.topicName(names[i]); bad == nil {
+			topics[i], err = f.groupTopic(ctx, name)
+		}
+		return err
+	})
+	known := group.Topics{}
+	for i, name := range names {
+		known[name] = topics[i]
+	}
+	return known, err
 }
 
 // shownName is kafkaName for a full name, which is how groups keep their topics.
@@ -133,7 +151,11 @@ func (c *conn) consumableTopic(ctx context.Context, topic string, g groupUse) (g
 	if err != nil {
 		return group.Topic{}, err
 	}
-	t, err := c.front.core.Catalog.Describe(ctx, name)
+	return c.front.groupTopic(ctx, name)
+}
+
+func (f *Frontend) groupTopic(ctx context.Context, name naming.TopicName) (group.Topic, error) {
+	t, err := f.core.Catalog.Describe(ctx, name)
 	if errors.Is(err, catalog.ErrNoSuchTopic) {
 		return group.Topic{Name: name.String()}, nil
 	}

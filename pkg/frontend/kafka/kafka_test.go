@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/storage/bookieclient"
 	"geminga/pkg/testkit/authtest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
@@ -37,6 +38,9 @@ func start(t *testing.T, change ...func(*brokertest.Options)) *rig {
 			{Name: "SASL_PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0", SASL: true},
 		},
 		Namespace: defaultNamespace, ClusterID: func(context.Context) string { return "test" },
+		Quorum: func() bookieclient.Quorum {
+			return bookieclient.Quorum{Leader: "b", Members: []bookieclient.QuorumMember{{ID: "b", Address: "127.0.0.1:3181"}}}
+		},
 		Topics: func(core *broker.Core) kafka.TopicAdmin { return admin.NewTopicAdmin(core, nil, false) },
 	})}
 	r.Broker, _ = brokertest.Start(t, append(change, func(o *brokertest.Options) {

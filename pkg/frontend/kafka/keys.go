@@ -33,7 +33,7 @@ func keyTable() []apiKey {
 	return []apiKey{
 		kmsg.Produce:              serve(0, 13, handleImport),
 		kmsg.Fetch:                serve(4, 18, handleFetch),
-		kmsg.ListOffsets:          serve(1, 7, handleListOffsets),
+		kmsg.ListOffsets:          serve(1, 11, handleListOffsets),
 		kmsg.Metadata:             serve(0, 13, handleMetadata),
 		kmsg.OffsetForLeaderEpoch: serve(2, 4, handleOffsetForLeaderEpoch),
 		kmsg.InitProducerID:       serve(0, 5, handleInitProducerID),
@@ -44,6 +44,8 @@ func keyTable() []apiKey {
 		kmsg.DeleteRecords:              serve(0, 2, handleDeleteRecords),
 		kmsg.DescribeProducers:          serve(0, 0, handleDescribeProducers),
 		kmsg.DescribeCluster:            serve(0, 2, handleDescribeCluster),
+		kmsg.DescribeQuorum:             serve(0, 2, handleDescribeQuorum),
+		kmsg.ListConfigResources:        serve(0, 1, handleListConfigResources),
 		kmsg.DescribeLogDirs:            serve(0, 4, handleDescribeLogDirs),
 		kmsg.DescribeConfigs:            serve(0, 4, handleDescribeConfigs),
 		kmsg.AlterConfigs:               serve(0, 2, handleAlterConfigs),

@@ -6,6 +6,7 @@ import (
 
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/frontend/kafka/quorum"
 	"geminga/pkg/messaging/naming"
 )
 
@@ -15,6 +16,7 @@ type Options struct {
 	Namespace naming.NamespaceName // kafkaTenant, kafkaNamespace: of the topics whose names have none
 	TLSConfig *tls.Config          // of the listeners with TLS
 	Groups    group.Options
+	Quorum    quorum.Source
 	// ClusterID returns what Metadata calls the cluster. It may wait to learn that, and is empty if it cannot.
 	ClusterID func(context.Context) string
 	// ReplicationFactor is shown for the topics that were given none.

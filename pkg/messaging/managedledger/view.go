@@ -163,9 +163,16 @@ func (v *View) CopyOf(p ledger.Position) *ledgerlist.Copy {
 }
 
 // AfterStore returns the number of the first entry from which on the bookies have all.
-func (v *View) AfterStore() int64 {
+func (v *View) AfterStore() int64 { return v.afterLast((*sharedlog.Segment).StoreOnly) }
+
+// AfterUploads returns the number of the first entry from which on no object store has any.
+func (v *View) AfterUploads() int64 {
+	return v.afterLast(func(s *sharedlog.Segment) bool { return s.Copy != nil })
+}
+
+func (v *View) afterLast(matches func(*sharedlog.Segment) bool) int64 {
 	for i := len(v.log.Segments) - 1; i >= 0 && v.shared.Archive != nil; i-- {
-		if v.log.Segments[i].StoreOnly() {
+		if matches(&v.log.Segments[i]) {
 			n, _ := v.Find(v.log.LastOf(i).Following())
 			return n
 		}

@@ -82,6 +82,9 @@ func Duration(n int64, unit time.Duration) time.Duration {
 	return time.Duration(n) * unit
 }
 
+// Uploads reports that ledgers are due for a store without anybody asking.
+func (r *Rules) Uploads() bool { return r.apply() && (r.AfterBytes != Never || r.AfterAge != Never) }
+
 func (r *Rules) apply() bool { return r.Store != "" || r.Problem != "" }
 
 // uploadAt returns when a closed ledger is due for its upload, or false if that is never. newer is the size of what follows it.

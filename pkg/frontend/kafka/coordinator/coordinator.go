@@ -28,6 +28,8 @@ type Env struct {
 	// TopicID returns the id that a topic has now, or false if there is no such topic. Offsets are deleted on its word, so it
 	// must not answer from a cache.
 	TopicID func(ctx context.Context, topic string) (group.TopicID, bool, error)
+	// Topics returns what each of the names that clients have used stands for.
+	Topics func(ctx context.Context, names []string) (group.Topics, error)
 	// Abandoned reports that a transaction's coordinator will never tell a group of its end. It is nil without transactions.
 	Abandoned func(ctx context.Context, groupID string, t group.Transaction) bool
 }

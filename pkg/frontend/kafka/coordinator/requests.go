@@ -16,8 +16,11 @@ import (
 
 // Join waits until the rebalance has all its members.
 func (c *Coordinator) Join(ctx context.Context, who Caller, r group.Join) (group.JoinResult, error) {
-	return onGroup(ctx, c, who, r.Group, func(p *partition, now time.Time, answer func(group.JoinResult)) {
-		p.Machine.Join(now, r, answer)
+	return withTopics(ctx, c, &r.Known, func() (group.JoinResult, []string, error) {
+		result, err := onGroup(ctx, c, who, r.Group, func(p *partition, now time.Time, answer func(group.JoinResult)) {
+			p.Machine.Join(now, r, answer)
+		})
+		return result, result.Unknown, err
 	})
 }
 
@@ -30,7 +33,17 @@ func (c *Coordinator) Sync(ctx context.Context, who Caller, r group.Sync) (group
 
 // Heartbeat keeps a member of a classic group alive.
 func (c *Coordinator) Heartbeat(ctx context.Context, who Caller, from group.Member) (group.Code, error) {
-	return atOnce(ctx, c, who, from.Group, func(s *group.Groups, now time.Time) group.Code { return s.Heartbeat(now, from) })
+	type result struct {
+		code   group.Code
+		topics []string
+	}
+	r, err := atOnce(ctx, c, who, from.Group, func(s *group.Groups, now time.Time) result {
+		return result{s.Heartbeat(now, from), s.GuestTopics(from)}
+	})
+	if err == nil && r.code == group.OK && len(r.topics) > 0 {
+		c.updateGuestTopics(ctx, who, from, r.topics)
+	}
+	return r.code, err
 }
 
 // Leave removes members of one classic group, and returns a code for each.
@@ -53,8 +66,11 @@ func (c *Coordinator) Subscription(ctx context.Context, who Caller, m group.Memb
 func (c *Coordinator) ConsumerHeartbeat(
 	ctx context.Context, who Caller, r group.ConsumerHeartbeat,
 ) (group.ConsumerResult, error) {
-	return atOnce(ctx, c, who, r.Group, func(s *group.Groups, now time.Time) group.ConsumerResult {
-		return s.ConsumerHeartbeat(now, r)
+	return withTopics(ctx, c, &r.Known, func() (group.ConsumerResult, []string, error) {
+		result, err := atOnce(ctx, c, who, r.Group, func(s *group.Groups, now time.Time) group.ConsumerResult {
+			return s.ConsumerHeartbeat(now, r)
+		})
+		return result, result.Unknown, err
 	})
 }
 

@@ -65,6 +65,9 @@ func (m *classicMember) metadata(protocol string) ([]byte, bool) {
 
 // Heartbeat keeps a member of a classic group alive, and tells it of a rebalance.
 func (s *Groups) Heartbeat(now time.Time, from Member) Code {
+	if c := s.hostOf(from); c != nil {
+		return c.heartbeatOfGuest(now, from)
+	}
 	c, m, code := s.currentMember(from)
 	if code != OK {
 		return code
@@ -87,6 +90,9 @@ func (s *Groups) Leave(now time.Time, who Member) Code {
 		delete(c.pending, who.ID)
 		c.completeJoinIfReady(now)
 		return OK
+	}
+	if host := s.hostOf(who); host != nil {
+		return host.leaveAsGuest(now, who)
 	}
 	if m := c.static(who.InstanceID); m != nil && who.ID == "" {
 		who.ID = m.id

@@ -19,6 +19,7 @@ type Join struct {
 	Opaque                           bool       // the metadata is not a consumer's, so Topics says nothing
 	RequireID                        bool       // the client understands MemberIDRequired
 	CanSkipAssignment                bool       // the client understands JoinResult.SkipAssignment
+	Known                            Topics     // see JoinResult.Unknown
 }
 
 // JoinResult answers a Join.
@@ -29,6 +30,8 @@ type JoinResult struct {
 	Leader, MemberID       string
 	SkipAssignment         bool           // the leader is back, and the assignment stays
 	Members                []JoinedMember // for the leader only
+	// Unknown is not for the client. It says that nothing was done, and asks to repeat the request with these names in Known.
+	Unknown []string
 }
 
 // JoinedMember is what the leader learns of a member.
@@ -53,6 +56,8 @@ func (s *Groups) Join(now time.Time, r Join, answer func(JoinResult)) {
 		id := s.memberID(&r)
 		c.pending[id] = c.tickAt(now.Add(r.SessionTimeout))
 		answer(JoinResult{Code: MemberIDRequired, Generation: -1, MemberID: id})
+	case len(c.consumers.members) > 0:
+		answer(c.consumers.joinGuest(now, &r))
 	default:
 		c.add(now, &r, answer)
 	}
@@ -71,8 +76,10 @@ func (s *Groups) checkJoin(r *Join) Code {
 		return InvalidGroupID
 	case r.SessionTimeout < s.opts.MinSessionTimeout || r.SessionTimeout > s.opts.MaxSessionTimeout:
 		return InvalidSessionTimeout
-	case r.ProtocolType == "" || len(r.Protocols) == 0 || g != nil && len(g.consumers.members) > 0:
+	case r.ProtocolType == "" || len(r.Protocols) == 0:
 		return InconsistentGroupProtocol
+	case s.hostOf(r.Member) != nil:
+		return g.consumers.admitsGuest(r)
 	case g != nil:
 		return g.classic.admits(r)
 	case r.ID != "":
@@ -165,13 +172,18 @@ func (c *classic) update(now time.Time, m *classicMember, r *Join) {
 	if m.rebalanceTimeout <= 0 {
 		m.rebalanceTimeout = m.sessionTimeout
 	}
-	m.protocols = make([]Protocol, len(r.Protocols))
-	for i, p := range r.Protocols {
-		m.protocols[i] = Protocol{p.Name, bytes.Clone(p.Metadata)}
-	}
+	m.protocols = cloneProtocols(r.Protocols)
 	c.heard(now, m)
 	c.membersChanged(now)
 	c.store(m)
+}
+
+func cloneProtocols(protocols []Protocol) []Protocol {
+	out := make([]Protocol, len(protocols))
+	for i, p := range protocols {
+		out[i] = Protocol{p.Name, bytes.Clone(p.Metadata)}
+	}
+	return out
 }
 
 func (c *classic) awaitRebalance(now time.Time, m *classicMember, answer func(JoinResult)) {

@@ -21,6 +21,10 @@ type SyncResult struct {
 
 // Sync gives a member its assignment once the leader has sent it. answer is called once, by this call or a later one.
 func (s *Groups) Sync(now time.Time, r Sync, answer func(SyncResult)) {
+	if c := s.hostOf(r.Member); c != nil {
+		answer(c.syncGuest(now, &r))
+		return
+	}
 	c, m, code := s.currentMember(r.Member)
 	switch {
 	case code != OK:

@@ -65,6 +65,7 @@ type consumer struct {
 	target               partitions
 	assigned             partitions // it may read these
 	revoking             partitions // it has been told to give these up, and has not confirmed that
+	guest                *guest     // nil unless it speaks the classic protocol
 
 	// These are not stored.
 	expires, revokeBy time.Time
@@ -100,6 +101,9 @@ func (c *consumers) checkEpoch(from Member) Code {
 // checkCommit accepts an earlier epoch for the partitions that the member has held since then (KIP-1251). A commit may be under
 // way while a heartbeat raises the epoch.
 func (c *consumers) checkCommit(r Commit) Code {
+	if m, code := c.currentGuest(r.Member); m != nil {
+		return code
+	}
 	code := c.checkEpoch(r.Member)
 	m := c.members[r.ID]
 	if code != StaleMemberEpoch || r.Generation > m.epoch {
@@ -162,7 +166,9 @@ func (c *consumers) expel(now time.Time, members ...*consumer) {
 	for _, m := range members {
 		c.drop(m)
 	}
-	c.nextEpoch(now)
+	if !c.becomeClassic(now) {
+		c.nextEpoch(now)
+	}
 }
 
 func (c *consumers) nextEpoch(now time.Time) {
@@ -202,16 +208,20 @@ func (c *consumers) reconcile(now time.Time, m *consumer, r *ConsumerHeartbeat) 
 	if m.epoch != c.epoch {
 		m.previousEpoch, m.epoch = m.epoch, c.epoch
 	}
-	if len(m.assigned) == len(m.target) {
-		return
+	if len(m.assigned) != len(m.target) {
+		m.assigned = m.target.without(c.heldBesides(m))
 	}
+}
+
+// heldBesides returns what other members have yet to give up.
+func (c *consumers) heldBesides(m *consumer) partitions {
 	var held []Partition
 	for _, other := range c.members {
 		if other != m {
 			held = append(append(held, other.assigned.without(other.target)...), other.revoking...)
 		}
 	}
-	m.assigned = m.target.without(partitionSet(held))
+	return partitionSet(held)
 }
 
 func (c *consumers) settled(m *consumer) bool {
@@ -219,12 +229,17 @@ func (c *consumers) settled(m *consumer) bool {
 }
 
 func (c *consumers) heard(now time.Time, m *consumer) {
-	m.expires = c.tickAt(now.Add(c.set.opts.ConsumerSessionTimeout))
+	session := c.set.opts.ConsumerSessionTimeout
+	if m.guest != nil {
+		session = m.guest.sessionTimeout
+	}
+	m.expires = c.tickAt(now.Add(session))
 }
 
 func (c *consumers) tick(now time.Time) {
 	gone := slices.DeleteFunc(inOrder(c.members), func(m *consumer) bool {
-		late := len(m.revoking) > 0 && c.reached(now, m.revokeBy)
+		late := len(m.revoking) > 0 && c.reached(now, m.revokeBy) ||
+			m.guest != nil && !m.guest.deadline.IsZero() && c.reached(now, m.guest.deadline)
 		return !late && !c.reached(now, m.expires)
 	})
 	if len(gone) > 0 {

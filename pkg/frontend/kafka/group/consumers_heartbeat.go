@@ -18,7 +18,8 @@ type ConsumerHeartbeat struct {
 	Topics           []Topic      // what the subscription stands for now
 	Owned            []Partition
 	HasOwned         bool
-	Full             bool // the client has sent every field, as it does when it may have missed an answer
+	Full             bool   // the client has sent every field, as it does when it may have missed an answer
+	Known            Topics // see JoinResult.Unknown
 }
 
 // ConsumerResult answers a ConsumerHeartbeat.
@@ -30,6 +31,7 @@ type ConsumerResult struct {
 	Interval      time.Duration
 	Assigned      []Partition // sorted
 	HasAssignment bool
+	Unknown       []string // as in JoinResult
 }
 
 // reconcileInterval is the heartbeat interval of a member that waits for partitions which others must give up first.
@@ -45,10 +47,13 @@ func (s *Groups) ConsumerHeartbeat(now time.Time, r ConsumerHeartbeat) ConsumerR
 	if refused := r.check(); refused.Code != OK {
 		return refused
 	}
-	switch g := s.byID[r.Group]; {
-	case g != nil && len(g.classic.members) > 0:
-		return refusal(GroupIDNotFound,
-			"The group has members of the classic protocol. Stop them all before the first one of the consumer protocol joins.")
+	g := s.byID[r.Group]
+	wasClassic := g != nil && len(g.classic.members) > 0
+	switch {
+	case wasClassic:
+		if refused := g.classic.becomeGuests(now, &r); refused.Code != OK {
+			return refused
+		}
 	case g == nil && r.Generation != joinEpoch:
 		return refusal(UnknownMemberID, "The group does not exist.")
 	}
@@ -65,6 +70,7 @@ func (s *Groups) ConsumerHeartbeat(now time.Time, r ConsumerHeartbeat) ConsumerR
 		c.leave(now, m, r.Generation)
 		return ConsumerResult{MemberID: m.id, Epoch: r.Generation}
 	}
+	m.isNew = m.isNew || wasClassic
 	return c.advance(now, m, &r)
 }
 
@@ -90,7 +96,7 @@ func (c *consumers) find(r *ConsumerHeartbeat) (*consumer, ConsumerResult) {
 	switch {
 	case (m == nil || r.InstanceID != m.instanceID) && c.static(r.InstanceID) != nil:
 		return nil, refusal(FencedInstanceID, "Another member has the instance id %.100q.", r.InstanceID)
-	case m == nil:
+	case m == nil || m.guest != nil:
 		return nil, refusal(UnknownMemberID, "The member is not in the group.")
 	case r.Generation < 0 || r.Generation == m.epoch:
 	case r.Generation != m.previousEpoch || !r.HasOwned || len(partitionSet(r.Owned).without(m.assigned)) > 0:
@@ -104,7 +110,7 @@ func (c *consumers) find(r *ConsumerHeartbeat) (*consumer, ConsumerResult) {
 func (c *consumers) join(r *ConsumerHeartbeat) (*consumer, ConsumerResult) {
 	same, old := c.members[r.ID], c.static(r.InstanceID)
 	switch {
-	case old != nil && old != same && (old.epoch != awayEpoch || same != nil):
+	case old != nil && old != same && (old.epoch != awayEpoch && old.guest == nil || same != nil): // static guests never leave
 		return nil, refusal(UnreleasedInstanceID, "The member with the instance id %.100q has not left.", r.InstanceID)
 	case old == nil && same == nil && len(c.members) >= c.set.opts.MaxMembers:
 		return nil, refusal(GroupMaxSizeReached, "The group has %d members, which is the limit.", len(c.members))

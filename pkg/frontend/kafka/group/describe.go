@@ -30,6 +30,7 @@ type MemberDescription struct {
 
 	Metadata, Assignment []byte // while a classic group is stable
 
+	Classic          bool // in a group of the consumer protocol
 	Rack             string
 	Epoch            int32
 	Subscription     Subscription
@@ -84,7 +85,7 @@ func (s *Groups) Describe(id string) Description {
 	}
 	for _, m := range inOrder(g.consumers.members) {
 		d.Members = append(d.Members, MemberDescription{
-			ID: m.id, InstanceID: m.instanceID, Client: m.client, Rack: m.rack, Epoch: m.epoch,
+			ID: m.id, InstanceID: m.instanceID, Client: m.client, Rack: m.rack, Epoch: m.epoch, Classic: m.guest != nil,
 			Subscription: m.subscription, Topics: m.topics, Assigned: m.assigned, Target: m.target,
 		})
 	}

@@ -13,6 +13,7 @@
 //	Groups    all groups of one log, and their timers      groups.go, scope.go, describe.go
 //	classic   the classic protocol                         classic.go, classic_join.go, classic_sync.go
 //	consumers the consumer protocol                        consumers.go, consumers_heartbeat.go, assignors.go
+//	guest     a classic member among consumers             mixed.go, mixed_convert.go, mixed_wire.go
 //	offsets   commits, their deletion and expiry           offsets.go
 //	pending   offsets in open transactions                 pending.go
 //	positions what topics keep for the groups              positions.go, subscribed.go
@@ -27,5 +28,6 @@
 //   - In the consumer protocol no partition is held by two members at once.
 //   - Offsets belong to a topic's id: those of a deleted topic never mix with those of a new topic of that name.
 //
-// All members of a group speak one protocol. An empty group takes either, and keeps its offsets.
+// A classic group of consumers changes to the consumer protocol with the first such member, and back after the last. An empty
+// group takes either protocol, and keeps its offsets.
 package group

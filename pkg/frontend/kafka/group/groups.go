@@ -31,13 +31,13 @@ type Member struct {
 	Generation int32  // in the consumer protocol, the member's epoch
 }
 
-// group has the members of at most one protocol.
+// group has members in at most one of classic and consumers.
 type group struct {
 	set        *Groups
 	id         string
 	classic    classic
 	consumers  consumers
-	isConsumer bool      // the last member to join spoke the consumer protocol
+	isConsumer bool      // its members are in consumers, or were
 	changedAt  time.Time // see membersChanged; zero: it never had members
 	offsets    map[string]*topicOffsets
 	subscribed map[string]bool   // the topics that members subscribe to, or did; see subscribed.go

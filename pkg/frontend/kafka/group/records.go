@@ -49,7 +49,7 @@ func (s *Groups) Snapshot() []byte {
 			m.fields(c.begin(classicMemberPut, g.id))
 		}
 		for _, m := range inOrder(g.consumers.members) {
-			m.fields(c.begin(consumerPut, g.id))
+			c.consumer(g.id, m)
 		}
 		g.eachOffset(func(topic string, id TopicID, partition int32, o committed) { c.offset(g.id, topic, id, partition, o) })
 		for _, topic := range slices.Sorted(maps.Keys(g.subscribed)) {
@@ -123,6 +123,9 @@ func (g *group) apply(k kind, c *codec) {
 		g.dropOffset(name, partition)
 		g.applySubscribed(name, partition)
 		g.applyOwner(name, partition)
+		if partition == guestPartition && !g.applyGuest(name) {
+			c.Fail()
+		}
 	case pendingPut:
 		var p pending
 		p.fields(c)
@@ -150,7 +153,7 @@ func (c *classic) store(m *classicMember) {
 }
 
 func (c *consumers) store(m *consumer) {
-	m.fields(c.set.changes.begin(consumerPut, c.id))
+	c.set.changes.consumer(c.id, m)
 	for _, topic := range m.topics {
 		c.noteSubscribed(topic.Name)
 	}
@@ -202,10 +205,7 @@ func (m *classicMember) fields(c *codec) {
 	c.Texts(&m.id, &m.instanceID, &m.client.ID, &m.client.Host, &m.client.Role)
 	recordcodec.Number(&c.Codec, &m.sessionTimeout)
 	recordcodec.Number(&c.Codec, &m.rebalanceTimeout)
-	recordcodec.List(&c.Codec, &m.protocols, func(p *Protocol) {
-		c.Text(&p.Name)
-		c.Bytes(&p.Metadata)
-	})
+	recordcodec.List(&c.Codec, &m.protocols, c.protocol)
 	recordcodec.List(&c.Codec, &m.topics, c.Text)
 	c.Flag(&m.opaque)
 	c.Bytes(&m.assignment)
@@ -217,16 +217,55 @@ func (m *consumer) fields(c *codec) {
 	recordcodec.Number(&c.Codec, &m.epoch)
 	recordcodec.Number(&c.Codec, &m.previousEpoch)
 	recordcodec.List(&c.Codec, &m.subscription.Names, c.Text)
-	recordcodec.List(&c.Codec, &m.topics, func(t *Topic) {
-		c.partition(&t.Name, &t.Partitions)
-		c.UUID(&t.ID)
-	})
+	recordcodec.List(&c.Codec, &m.topics, c.topic)
 	for _, ps := range []*partitions{&m.target, &m.assigned, &m.revoking} {
 		recordcodec.List(&c.Codec, ps, func(p *Partition) {
 			c.UUID(&p.Topic)
 			recordcodec.Number(&c.Codec, &p.Index)
 		})
 	}
+}
+
+func (c *codec) protocol(p *Protocol) {
+	c.Text(&p.Name)
+	c.Bytes(&p.Metadata)
+}
+
+func (c *codec) topic(t *Topic) {
+	c.partition(&t.Name, &t.Partitions)
+	c.UUID(&t.ID)
+}
+
+// guestPartition marks a removal of an offset whose topic is the fields of a guest. An older build does nothing with it, and
+// refuses that one member, as it always has. A new kind would make it refuse all groups of the log.
+const guestPartition int32 = -848
+
+func (c *codec) consumer(group string, m *consumer) {
+	m.fields(c.begin(consumerPut, group))
+	if m.guest != nil {
+		var inner codec
+		m.guest.fields(&inner, &m.id)
+		c.offsetRemoved(group, string(inner.B), guestPartition)
+	}
+}
+
+func (g *group) applyGuest(fields string) bool {
+	var id string
+	c, stored := &codec{recordcodec.Reader([]byte(fields))}, &guest{}
+	stored.fields(c, &id)
+	m := g.consumers.members[id]
+	if m == nil || c.Bad() || len(stored.protocols) == 0 {
+		return false
+	}
+	m.guest = stored
+	return true
+}
+
+func (g *guest) fields(c *codec, memberID *string) {
+	c.Text(memberID)
+	recordcodec.Number(&c.Codec, &g.sessionTimeout)
+	recordcodec.List(&c.Codec, &g.protocols, c.protocol)
+	recordcodec.List(&c.Codec, &g.topics, c.topic)
 }
 
 func sameStored(a, b *consumer) bool {
