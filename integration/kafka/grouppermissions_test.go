@@ -57,7 +57,7 @@ var groupRequests = map[string]func(s *groupSite, cl *kgo.Client, group string) 
 	},
 	"ConsumerGroupHeartbeat": func(s *groupSite, cl *kgo.Client, group string) int16 {
 		return answerOf[*kmsg.ConsumerGroupHeartbeatResponse](s, cl, &kmsg.ConsumerGroupHeartbeatRequest{
-			Group: group, MemberID: "x", RebalanceTimeoutMillis: 1000, SubscribedTopicNames: []string{"t"},
+			Group: group, MemberID: "x", MemberEpoch: 1, RebalanceTimeoutMillis: 1000, SubscribedTopicNames: []string{"t"},
 		}).ErrorCode
 	},
 	"ConsumerGroupDescribe": func(s *groupSite, cl *kgo.Client, group string) int16 {
