@@ -47,9 +47,11 @@ func gemingaSets(t *testing.T, listener string) []string {
 }
 
 func startGeminga(t *testing.T) (*side, *harness.Proc) {
-	listener := freeAddr(t)
-	p, _ := testkit.StartStandalone(t, gemingaSets(t, listener)...)
-	return newSide(t, listener), p
+	s, registry := newSide(t, freeAddr(t)), freeAddr(t)
+	_, port, _ := strings.Cut(registry, ":")
+	p, _ := testkit.StartStandalone(t, append(gemingaSets(t, s.brokers), "schemaRegistryPort="+port)...)
+	s.registry = "http://" + registry
+	return s, p
 }
 
 func save(t *testing.T, dir, name string, lines ...string) string {

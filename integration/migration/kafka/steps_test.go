@@ -20,7 +20,8 @@ type pair struct {
 // migrate checks a command's exit code, and that its output has some words.
 func (p pair) migrate(args string, code int, words ...string) {
 	p.t.Helper()
-	cmd := shell(p.t, p.dir, "geminga migrate --from old.properties --to kafka://"+p.fresh.brokers+" --pause 50ms --streams 2 "+args)
+	cmd := shell(p.t, p.dir, "geminga migrate --from old.properties --to kafka://"+p.fresh.brokers+" --to-registry "+p.fresh.registry+
+		" --pause 50ms --streams 2 "+args)
 	out, _ := cmd.CombinedOutput()
 	for _, word := range append(words, "") {
 		if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), word) {
@@ -33,7 +34,9 @@ func TestSteps(t *testing.T) {
 	old, _ := startGeminga(t)
 	fresh, broker := startGeminga(t)
 	p := pair{t, t.TempDir(), old, fresh}
-	save(t, p.dir, "old.properties", "\uFEFFbootstrap.servers = "+old.brokers+"\r", "acks=all\r")
+	save(t, p.dir, "old.properties", "\uFEFFbootstrap.servers = "+old.brokers+"\r", "schema.registry.url="+old.registry+"\r")
+	old.setSchemas()
+	old.setRules()
 
 	old.create("orders", 2, "retention.ms=7200000")
 	fresh.create("orders", 1, "cleanup.policy=compact")
@@ -43,12 +46,14 @@ func TestSteps(t *testing.T) {
 	old.begin("first", numbered("orders", 0, 2)...)(kgo.TryAbort)
 	end := old.begin("second", numbered("orders", 0, 2)...)
 	old.commit("billing", "orders", 5)
-	p.migrate("plan", 0, "1 topic, 1 group")
+	p.migrate("plan", 0, "1 topic, 1 group, 4 ACLs, 2 quotas and 5 schemas")
 	p.migrate("status", 3)
 	p.migrate("plan order", 3, "no topic")
 	p.migrate("copy", 0, "open transaction")
 	fresh.hasCommitted("billing", "orders", 5)
 	fresh.hasConfig("orders", "cleanup.policy", "delete")
+	fresh.hasRules(old.rules())
+	fresh.register(422, "early", `"bytes"`)
 	p.migrate("switch --yes --patience 200ms", 5)
 	p.migrate("finish --yes", 6, "not switched")
 
@@ -57,8 +62,10 @@ func TestSteps(t *testing.T) {
 	end(kgo.TryCommit)
 	old.commit("billing", "orders", 15)
 	testkit.Must[kadm.CreatePartitionsResponses](t)(old.CreatePartitions(old.ctx(), 1, "orders"))
+	old.register(200, "later", `"bytes"`)
 	p.migrate("verify", 6, "not arrived")
 	p.migrate("switch --yes", 0, "Switched 1 topic")
+	fresh.hasSchemasOf(old)
 	fresh.write(numbered("orders", 1, 1)...)
 	p.migrate("cancel --yes", 6, "is switched")
 	p.migrate("finish --yes", 0, "Compared 11 records")
@@ -72,6 +79,7 @@ func TestSteps(t *testing.T) {
 	p.retentionOvertakesTheCopy()
 	p.aProducerStaysBehind()
 	p.aTopicIsMadeAgain()
+	p.bothRegistriesGiveOutAnID()
 }
 
 func (p pair) begin(topic string) {

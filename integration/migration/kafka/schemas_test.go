@@ -1,0 +1,69 @@
+package kafka
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+
+	"geminga/integration/internal/testkit"
+)
+
+// ask sends a request such as "GET /subjects" to the registry, and checks the status.
+func (s *side) ask(status int, request string, body map[string]any) string {
+	s.t.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	text, _ := json.Marshal(body)
+	req := testkit.Must[*http.Request](s.t)(http.NewRequestWithContext(s.ctx(), method, s.registry+path,
+		strings.NewReader(strings.TrimPrefix(string(text), "null"))))
+	req.Header.Set("Content-Type", "application/json")
+	req.Close = true // the broker may be killed before the next one
+	resp := testkit.Must[*http.Response](s.t)(http.DefaultClient.Do(req))
+	defer resp.Body.Close()
+	answer, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode != status {
+		s.t.Fatalf("%s: %s %s", request, resp.Status, answer)
+	}
+	return string(answer)
+}
+
+func (s *side) register(status int, subject, avro string) string {
+	s.t.Helper()
+	return s.ask(status, "POST /subjects/"+subject+"/versions", map[string]any{"schema": avro})
+}
+
+// setSchemas leaves holes in ids and versions, a softly deleted version, a shared id, and a reference to a later subject.
+func (s *side) setSchemas() {
+	s.ask(200, "PUT /config", map[string]any{"compatibility": "FULL"})
+	s.ask(200, "PUT /config/orders-key", map[string]any{"compatibility": "NONE"})
+	for _, avro := range []string{`"int"`, `"long"`, `"string"`} {
+		s.register(200, "orders-key", avro)
+	}
+	s.register(200, "other-key", `"string"`)
+	for _, version := range []string{"1", "1?permanent=true", "2"} {
+		s.ask(200, "DELETE /subjects/orders-key/versions/"+version, nil)
+	}
+	s.ask(200, "POST /subjects/types%2Fmoney.proto/versions", map[string]any{
+		"schemaType": "PROTOBUF", "schema": `syntax = "proto3"; message Money { int64 cents = 1; }`,
+	})
+	s.ask(200, "POST /subjects/orders-value/versions", map[string]any{
+		"schemaType": "PROTOBUF", "schema": `syntax = "proto3"; import "types/money.proto"; message Order { Money price = 1; }`,
+		"references": []any{map[string]any{"name": "types/money.proto", "subject": "types/money.proto", "version": 1}},
+	})
+}
+
+func (s *side) hasSchemasOf(old *side) {
+	s.t.Helper()
+	for _, path := range []string{"/schemas", "/schemas?deleted=true", "/config", "/config/orders-key", "/mode"} {
+		if got, want := s.ask(200, "GET "+path, nil), old.ask(200, "GET "+path, nil); got != want {
+			s.t.Errorf("%s is\n%s\nwant\n%s", path, got, want)
+		}
+	}
+}
+
+func (p pair) bothRegistriesGiveOutAnID() {
+	p.old.register(200, "one", `"float"`)
+	p.fresh.register(200, "another", `"double"`)
+	p.migrate("plan --exclude '*'", 6, "another schema under this version or id")
+	p.migrate("plan --exclude '*' --skip schemas", 0)
+}
