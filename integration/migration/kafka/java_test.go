@@ -15,6 +15,7 @@ import (
 
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/maven"
+	"geminga/integration/internal/realkafka"
 	"geminga/integration/internal/testkit"
 	"geminga/pkg/security/certs"
 )
@@ -46,29 +47,26 @@ func (m *move) java(name, classpath string, args ...string) *harness.Proc {
 func (m *move) startKafka() {
 	const scram = "org.apache.kafka.common.security.scram.ScramLoginModule required"
 	t := m.t
-	plain, secure, controller := freeAddr(t), freeAddr(t), freeAddr(t)
+	plain, secure := freeAddr(t), freeAddr(t)
 	ca := testkit.Must[*certs.CA](t)(certs.NewCA("kafka", 0))
 	own := testkit.Must[certs.Pair](t)(ca.Issue(certs.Request{Name: "kafka", Hosts: []string{strings.Split(secure, ":")[0]}}))
-	settings := save(t, m.dir, "server.properties", "process.roles=broker,controller", "node.id=1",
-		"controller.quorum.voters=1@"+controller, "controller.listener.names=CONTROLLER",
-		fmt.Sprintf("listeners=PLAINTEXT://%s,SASL_SSL://%s,CONTROLLER://%s", plain, secure, controller),
-		"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL",
-		"ssl.keystore.type=PEM", "ssl.keystore.location="+save(t, m.dir, "kafka.pem", string(own.Key), string(own.Cert)),
-		"sasl.enabled.mechanisms=SCRAM-SHA-512", "listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config="+scram+";",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-		"log.dirs="+filepath.Join(m.dir, "kafka"), "log.retention.hours=720", "log.cleaner.backoff.ms=500",
-		"offsets.topic.replication.factor=1", "offsets.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0",
-		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "transaction.state.log.num.partitions=3")
-	m.tool("java", "-XX:TieredStopAtLevel=1", "-cp", kafkaJars, "kafka.tools.StorageTool", "format", "-t", "Z2VtaW5nYS1taWdyYXRlcw",
-		"-c", settings, "--add-scram", "SCRAM-SHA-512=[name=mover,password=secret]")
-	m.kafka = m.java("kafka", kafkaJars, "-Dlog4j2.level=INFO", "kafka.Kafka", settings)
+	m.kafka = testkit.Must[*harness.Proc](t)(realkafka.Start(testkit.Deadline(t, 5*time.Minute), realkafka.Options{
+		Classpath: kafkaJars, Dir: m.dir, Listeners: []string{"PLAINTEXT://" + plain, "SASL_SSL://" + secure},
+		Users: []string{"SCRAM-SHA-512=[name=mover,password=secret]"},
+		Settings: []string{
+			"ssl.keystore.type=PEM", "ssl.keystore.location=" + save(t, m.dir, "kafka.pem", string(own.Key), string(own.Cert)),
+			"sasl.enabled.mechanisms=SCRAM-SHA-512", "listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=" + scram + ";",
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+			"log.retention.hours=720", "log.cleaner.backoff.ms=500",
+		},
+	}))
+	t.Cleanup(m.kafka.Kill)
 	m.tool("keytool", "-importcert", "-noprompt", "-storetype", "JKS", "-storepass", "changeit",
 		"-keystore", filepath.Join(m.dir, "trust.jks"), "-file", save(t, m.dir, "ca.pem", string(ca.Cert)))
 	save(t, m.dir, "kafka.properties", "bootstrap.servers="+secure, "security.protocol=SASL_SSL", "sasl.mechanism=SCRAM-SHA-512",
 		"sasl.jaas.config="+scram+` \`, `  username="mover" password="secret";`,
 		"ssl.truststore.location=trust.jks", "ssl.truststore.password=changeit")
 	m.old = newSide(t, plain)
-	testkit.AllSucceed(t, m.kafka.WaitLogged(m.old.ctx(), "Kafka Server started"))
 	mover := func() *kadm.ACLBuilder {
 		return kadm.NewACLs().Allow("User:mover").ResourcePatternType(kadm.ACLPatternLiteral)
 	}

@@ -23,6 +23,7 @@ import (
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/maven"
 	"geminga/integration/internal/netns"
+	"geminga/integration/internal/realkafka"
 	"geminga/integration/internal/testkit"
 )
 
@@ -32,8 +33,6 @@ var (
 	records     = flag.Int("kafka.records", 10_000_000, "their records, of about 100 bytes")
 	mirrorTasks = flag.Int("kafka.mirror", 2, "the tasks of MirrorMaker 2; 0 leaves the rates out")
 
-	//go:embed kafka.xml
-	kafkaPOM []byte
 	//go:embed flink.xml
 	flinkPOM []byte
 
@@ -48,8 +47,7 @@ func TestMain(m *testing.M) {
 	}
 	ctx := context.Background()
 	var kafkaErr, flinkErr error
-	kafkaJars, kafkaErr = maven.Classpath(ctx, filepath.Join(*testkit.BinDir, "kafka-mirror-"+*version), kafkaPOM,
-		"-Dkafka.version="+*version)
+	kafkaJars, kafkaErr = realkafka.Classpath(ctx, *testkit.BinDir, *version)
 	flinkJars, flinkErr = maven.Classpath(ctx, filepath.Join(*testkit.BinDir, "flink"), flinkPOM)
 	if netns.Enter() {
 		os.Exit(m.Run())
