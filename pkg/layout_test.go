@@ -215,7 +215,7 @@ var layout = map[string]rules{
 	"remote/client":       {"entryformat murmur3 naming protocol protoscan pulsarpb", true, true},
 	"remote/entrycopy":    {"entryformat kafkabatch protoscan", false, false},
 	"remote/kafkaclient":  {"certs javastore kafkabatch kafkaimport textfile", true, true},
-	"remote/kafkamove":    {"jobs kafkabatch kafkaclient kafkaimport migration registrycopy", true, true},
+	"remote/kafkamove":    {"acl jobs kafkabatch kafkaclient kafkaimport migration registrycopy", true, true},
 	"remote/registrycopy": {"jobs", false, false},
 	"remote/migration":    {"adminclient client entrycopy entryformat naming pulsarpb verification", true, true},
 	"remote/verification": {"adminclient client entrycopy entryformat naming pulsarpb", false, false},

@@ -119,6 +119,6 @@ func (p pair) aTopicIsMadeAgain() {
 	testkit.Must[kadm.DeleteTopicResponse](p.t)(p.old.DeleteTopic(p.old.ctx(), "again"))
 	p.old.create("again", 1)
 	p.migrate("copy again", 6, "an earlier one")
-	p.migrate("finish --yes --force --from kafka://"+freeAddr(p.t), 0, "1 topic")
+	p.migrate("finish --yes --force --from-registry "+p.old.registry+" --from kafka://"+freeAddr(p.t), 0, "1 topic")
 	p.fresh.write(numbered("again", 0, 1)...)
 }

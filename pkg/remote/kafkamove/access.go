@@ -13,6 +13,7 @@ import (
 
 	"geminga/pkg/remote/kafkaclient"
 	"geminga/pkg/remote/migration"
+	"geminga/pkg/security/acl"
 )
 
 // access is about Kafka's ACLs and quotas.
@@ -75,20 +76,43 @@ func (j *Job) readACLs(ctx context.Context, s *survey) error {
 	if err != nil {
 		return err
 	}
+	s.compareACLs(here, there)
+	return nil
+}
+
+// compareACLs copies nothing if Geminga cannot take a denial, since the rest would let in whom that keeps out.
+func (s *survey) compareACLs(here, there []kafkaclient.ACL) {
 	s.access.acls = len(here)
-	s.findings.Add(migration.Note, "super.users, allow.everyone.if.no.acl.found and the rules that map principals are settings of "+
-		"Kafka's brokers, and are not copied.")
+	s.findings.Add(migration.Note, "Put Kafka's super.users into superUserRoles. Clients that rely on "+
+		"allow.everyone.if.no.acl.found or ssl.principal.mapping.rules need ACLs of their own.")
+	lacksDenial := false
 	for _, a := range without(here, there) {
-		if a.Resource == kmsg.ACLResourceTypeDelegationToken || a.Resource == kmsg.ACLResourceTypeUser {
+		switch err := bindingOf(a).Validate(); {
+		case err == nil:
+			s.access.missingACLs = append(s.access.missingACLs, a)
+		case a.Resource == kmsg.ACLResourceTypeDelegationToken || a.Resource == kmsg.ACLResourceTypeUser:
 			s.findings.Add(migration.Note, "Geminga has no delegation tokens, so their ACLs are not copied.", a.String())
-			continue
+		case a.Permission == kmsg.ACLPermissionTypeAllow:
+			s.findings.Add(migration.Note, "Geminga cannot take an ACL, so it is not copied.", fmt.Sprintf("%v: %v", a, err))
+		default:
+			lacksDenial = true
+			s.findings.Add(migration.Blocker, "Geminga cannot take a denial. Change it on Kafka, or add --skip acls.",
+				fmt.Sprintf("%v: %v", a, err))
 		}
-		s.access.missingACLs = append(s.access.missingACLs, a)
+	}
+	if lacksDenial {
+		s.access.missingACLs = nil
 	}
 	for _, a := range without(there, here) {
 		s.findings.Add(migration.Note, "Geminga has ACLs that Kafka does not. Delete those that were revoked there.", a.String())
 	}
-	return nil
+}
+
+func bindingOf(a kafkaclient.ACL) acl.Binding {
+	return acl.Binding{
+		Pattern:   acl.Pattern{ResourceType: acl.ResourceType(a.Resource), PatternType: acl.PatternType(a.Pattern), Name: a.Name},
+		Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.Permission),
+	}
 }
 
 func (j *Job) readQuotas(ctx context.Context, s *survey) error {
