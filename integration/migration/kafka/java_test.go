@@ -108,11 +108,11 @@ func (m *move) compareRates() {
 		m.old.brokers, target.brokers))
 	began := time.Now()
 	out, err := cmd.CombinedOutput()
-	ours := time.Since(began)
+	took := time.Since(began)
 	if n := bulkOn(target); err != nil || n != *records {
 		m.t.Fatalf("%d records: %v\n%s", n, err, out)
 	}
-	m.rate("geminga migrate copy", ours, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), broker)
+	ours := m.rate("geminga migrate copy", *records, took, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), broker)
 
 	target, broker = startGeminga(m.t)
 	lines := []string{
@@ -123,23 +123,31 @@ func (m *move) compareRates() {
 		"sync.topic.acls.enabled=false", "tasks.max=" + strconv.Itoa(*mirrorTasks), "new.plugin.discovery=service_load",
 		"old.plugin.discovery=service_load", "offset.storage.partitions=1", "status.storage.partitions=1", "replication.factor=1",
 		"new.producer.compression.type=lz4", "new.producer.batch.size=262144", "new.producer.linger.ms=20",
-		"old.consumer.max.poll.records=10000",
+		"old.consumer.max.poll.records=10000", "new.offset.flush.interval.ms=5000",
 	}
-	mirror := m.java("mirror", kafkaJars, "-XX:+UseParallelGC", "-Xms1g", "org.apache.kafka.connect.mirror.MirrorMaker",
+	mirror := m.java("mirror", kafkaJars, "-XX:+UseParallelGC", "-Xms4g", "-Xmx4g", "org.apache.kafka.connect.mirror.MirrorMaker",
 		save(m.t, m.dir, "mm2.properties", lines...), "--clusters", "new")
 	m.await("MirrorMaker begins", func() bool { return bulkOn(target) > 0 })
-	began = time.Now()
-	m.await("MirrorMaker has copied all", func() bool { return bulkOn(target) >= *records })
-	theirs := time.Since(began)
-	m.rate("MirrorMaker 2", theirs, testkit.Must[harness.Usage](m.t)(harness.UsageOf(mirror.PID())).CPU, broker)
+	began, copied := time.Now(), 0
+	for copied < *records && time.Since(began) < mirrorTime {
+		testkit.Wait(m.t.Context(), time.Second)
+		copied = bulkOn(target)
+	}
+	cpu := testkit.Must[harness.Usage](m.t)(harness.UsageOf(mirror.PID())).CPU
+	theirs := m.rate("MirrorMaker 2", copied, time.Since(began), cpu, broker)
 	mirror.Kill()
-	m.say("the copy is %.1f times as fast", theirs.Seconds()/ours.Seconds())
+	m.say("the copy is %.1f times as fast", ours/theirs)
 }
 
+// mirrorTime bounds the run of MirrorMaker. Its rate is that of what it has copied by then.
+const mirrorTime = 90 * time.Second
+
 // rate also stops the broker.
-func (m *move) rate(tool string, took, cpu time.Duration, broker *harness.Proc) {
+func (m *move) rate(tool string, copied int, took, cpu time.Duration, broker *harness.Proc) float64 {
 	m.t.Helper()
-	m.say("%s: %.1f s, %.0f records/s; %.1f s of CPU, and %.1f s in Geminga", tool, took.Seconds(), float64(*records)/took.Seconds(),
+	rate := float64(copied) / took.Seconds()
+	m.say("%s: %d records in %.1f s, %.0f a second; %.1f s of CPU, and %.1f s in Geminga", tool, copied, took.Seconds(), rate,
 		cpu.Seconds(), testkit.Must[harness.Usage](m.t)(harness.UsageOf(broker.PID())).CPU.Seconds())
 	broker.Kill()
+	return rate
 }
