@@ -67,7 +67,8 @@ func (s *server) advertised() (all []selfreport.Address) {
 	for _, name := range slices.Sorted(maps.Keys(listeners)) {
 		for _, url := range []string{listeners[name].Plain, listeners[name].TLS} {
 			if scheme, hostPort, ok := strings.Cut(url, "://"); ok {
-				all = append(all, selfreport.Address{Protocol: selfreport.Pulsar, Listener: name, HostPort: hostPort, TLS: scheme != "pulsar"})
+				secure := scheme != "pulsar"
+				all = append(all, selfreport.Address{Protocol: selfreport.Pulsar, Listener: name, HostPort: hostPort, TLS: secure})
 			}
 		}
 	}

@@ -14,7 +14,8 @@ func (r *Roster) observe() error {
 		}
 		return nil
 	}
-	_, err := r.env.MeterProvider.Meter("geminga/roster").Int64ObservableGauge("geminga.cluster.brokers", metric.WithUnit("{broker}"),
+	meter := r.env.MeterProvider.Meter("geminga/roster")
+	_, err := meter.Int64ObservableGauge("geminga.cluster.brokers", metric.WithUnit("{broker}"),
 		metric.WithDescription("1 for each broker that the cluster remembers: alive, left (in order, within a day) or missing."),
 		metric.WithInt64Callback(report))
 	return err

@@ -69,7 +69,8 @@ func checkBuilds(f *facts, found *findings) {
 		return
 	}
 	for _, build := range slices.Sorted(maps.Keys(byBuild)) {
-		found.add("The daemons are of different builds.", "Finish the upgrade before you use new features: docs/operating/upgrading.md.",
+		found.add("The daemons are of different builds.",
+			"Finish the upgrade before you use new features: docs/operating/upgrading.md.",
 			build+" ("+strings.Join(byBuild[build], ", ")+")")
 	}
 }

@@ -22,7 +22,8 @@ func checkBookies(f *facts, found *findings) {
 	staying := slices.DeleteFunc(slices.Clone(f.overview.Bookies), func(b adminclient.Bookie) bool { return b.Leaving })
 	switch {
 	case f.Standalone:
-		found.add("A standalone loses its messages with its disk.", "Run three bookies on three machines: docs/operating/operations.md.")
+		found.add("A standalone loses its messages with its disk.",
+			"Run three bookies on three machines: docs/operating/operations.md.")
 	case len(staying) < minReplicas:
 		found.add(fmt.Sprintf("The cluster has %s, and stops when one is lost.", units.Plural(len(staying), "bookie")),
 			"Add bookies until there are three: docs/operating/operations.md.")

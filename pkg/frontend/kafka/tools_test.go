@@ -15,8 +15,8 @@ import (
 	"geminga/pkg/testkit/storetest"
 )
 
-func newestListOffset(c *kafkatest.Client, millis int64, timeout time.Duration) kmsg.ListOffsetsResponseTopicPartition {
-	req := &kmsg.ListOffsetsRequest{Version: 11, TimeoutMillis: int32(timeout.Milliseconds()), Topics: []kmsg.ListOffsetsRequestTopic{
+func newestListOffset(c *kafkatest.Client, millis int64, wait time.Duration) kmsg.ListOffsetsResponseTopicPartition {
+	req := &kmsg.ListOffsetsRequest{Version: 11, TimeoutMillis: int32(wait.Milliseconds()), Topics: []kmsg.ListOffsetsRequestTopic{
 		{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: millis}}},
 	}}
 	return kafkatest.Call[*kmsg.ListOffsetsResponse](c, req).Topics[0].Partitions[0]
@@ -116,7 +116,9 @@ func TestConfigResourcesAndDeletionByID(t *testing.T) {
 func TestWhatToolsSeeAsEachRole(t *testing.T) {
 	r := startGuarded(t)
 	root := r.dialAs("root")
-	create := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}}}
+	create := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{
+		{Topic: "t", NumPartitions: 1, ReplicationFactor: 1},
+	}}
 	expect(t, "CreateTopics", kafkatest.Call[*kmsg.CreateTopicsResponse](root, create).Topics[0].ErrorCode, 0)
 	quorum := &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},

@@ -7,7 +7,7 @@ func (l *Log) LocalStart(done func(int64, error)) {
 	l.begin(func(r *request) { r.offsetOfEntry(r.view.AfterStore(), done) }, func(err error) { done(0, err) })
 }
 
-// AfterUploads gives done the offset after the newest ledger that an object store has, or -1 if it has no record from the start on.
+// AfterUploads gives done the offset after the newest ledger in an object store, or -1 if that has no record from the start on.
 func (l *Log) AfterUploads(done func(int64, error)) {
 	l.beginInLog(func(r *request) {
 		r.offsetOfEntry(r.view.AfterUploads(), func(offset int64, err error) {

@@ -189,9 +189,11 @@ func TestRandomChangesOfProtocol(t *testing.T) {
 			f.stop(all[i])
 			all[i] = f.start(all[i].InstanceID, classic)
 		}
+		// A move forgets the ids that have only been handed out.
+		isJoining := func(a *application) bool { return a.next == "join" && a.Generation == 0 && a.classic }
 		for range 600 {
 			switch i, n := random.IntN(len(all)), random.IntN(100); {
-			case n < 2 && !slices.ContainsFunc(all, func(a *application) bool { return a.next == "join" && a.Generation == 0 && a.classic }):
+			case n < 2 && !slices.ContainsFunc(all, isJoining):
 				f.move()
 				for _, a := range all {
 					if a.next == "wait" {
