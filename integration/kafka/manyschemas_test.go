@@ -51,7 +51,8 @@ func TestManySchemas(t *testing.T) {
 		for subject := client; subject < *manySchemas/versions; subject += clients {
 			for version := range versions {
 				text := strings.Replace(pointV2, "Z", fmt.Sprint("Z", subject, "_", version), 1)
-				if _, err := registry.RegisterSchema(t.Context(), fmt.Sprint("t", subject, "-value"), sr.Schema{Schema: text}, -1, -1); err != nil {
+				name := fmt.Sprint("t", subject, "-value")
+				if _, err := registry.RegisterSchema(t.Context(), name, sr.Schema{Schema: text}, -1, -1); err != nil {
 					return err
 				}
 			}

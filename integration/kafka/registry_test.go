@@ -74,7 +74,8 @@ func (s *registrySite) values(topic string, n int) (values [][]byte) {
 
 func (s *registrySite) geminga(args ...string) string {
 	s.t.Helper()
-	cmd := exec.CommandContext(s.ctx(), filepath.Join(*testkit.BinDir, "geminga"), append(args, "--url", "http://"+s.brokers[0].HTTP)...)
+	cmd := exec.CommandContext(s.ctx(), filepath.Join(*testkit.BinDir, "geminga"),
+		append(args, "--url", "http://"+s.brokers[0].HTTP)...)
 	cmd.Env = []string{"HOME=" + s.t.TempDir()}
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -214,7 +215,8 @@ func (s *registrySite) checkOrderOfABacklog() {
 func (s *registrySite) checkProtoFiles() {
 	dir := s.t.TempDir()
 	for name, text := range map[string]string{
-		"item.proto": "message Item { int32 n = 1; }", "order.proto": `import "item.proto"; message A {} message Order { Item item = 1; }`,
+		"item.proto":  "message Item { int32 n = 1; }",
+		"order.proto": `import "item.proto"; message A {} message Order { Item item = 1; }`,
 	} {
 		testkit.AllSucceed(s.t, os.WriteFile(filepath.Join(dir, name), []byte("\ufeffsyntax = \"proto3\";\r\n"+text), 0o600))
 	}

@@ -71,7 +71,9 @@ func orderSchema(t *testing.T, format string, evolved bool) exchange {
 	e := exchange{Format: format, Schema: fmt.Sprintf(texts[0], texts[1])}
 	if format == "PROTOBUF" {
 		var native struct{ FileDescriptorSet []byte }
-		imports := protofile.Among(map[string]string{"shop/item.proto": `syntax = "proto3"; package shop; message Item { int32 n = 1; }`})
+		imports := protofile.Among(map[string]string{
+			"shop/item.proto": `syntax = "proto3"; package shop; message Item { int32 n = 1; }`,
+		})
 		data, err := protofile.ToNative("order.proto", e.Schema, "", imports)
 		testkit.AllSucceed(t, err, json.Unmarshal(data, &native))
 		e.Descriptors = native.FileDescriptorSet
@@ -222,6 +224,7 @@ func TestConfluentSerializers(t *testing.T) {
 			s.wantIn(topic+" read by Pulsar's Python client", fmt.Sprint(programs["python"]("pulsar", topic, e).Values),
 				fmt.Sprint(append(want, undecodable, undecodable, want[0])))
 		}
-		t.Logf("%s: %d values, versions %v", topic, len(want), testkit.Must[[]int](t)(s.registry().SubjectVersions(s.ctx(), topic+"-value")))
+		t.Logf("%s: %d values, versions %v", topic, len(want),
+			testkit.Must[[]int](t)(s.registry().SubjectVersions(s.ctx(), topic+"-value")))
 	}
 }

@@ -65,7 +65,8 @@ func (e *exchange) serialize(client schemaregistry.Client) ([]byte, error) {
 	check(json.Unmarshal(e.Value, &value))
 	config := *serde.NewSerializerConfig()
 	config.AutoRegisterSchemas = false
-	config.UseSchemaID = must(client.Register(e.Topic+"-value", schemaregistry.SchemaInfo{SchemaType: e.Format, Schema: e.Schema}, false))
+	config.UseSchemaID = must(client.Register(e.Topic+"-value",
+		schemaregistry.SchemaInfo{SchemaType: e.Format, Schema: e.Schema}, false))
 	if e.Format == "AVRO" {
 		own := &avrov2.SerializerConfig{SerializerConfig: config}
 		return must(avrov2.NewSerializer(client, serde.ValueSerde, own)).Serialize(e.Topic, &value)

@@ -75,20 +75,27 @@ func (b *Bridge) TopicsDeleted(ctx context.Context, tenantOrNamespace string) er
 }
 
 // ErrUnregistered refuses a batch. It is final only after Subjects.Fresh.
-var ErrUnregistered = fmt.Errorf("%w: schema validation is enforced, and a record's value names no version of the topic's subject",
+var ErrUnregistered = fmt.Errorf("%w: schema validation is enforced, and a value names no version of the topic's subject",
 	kafkabatch.ErrInvalid)
 
 // Validator returns the check of Kafka's records for a topic that enforces validation. It does not block. As with Pulsar's
 // producers, it checks which schema is named, and not the value. hasSchema says that the topic has versions.
+// The check is for one goroutine at a time.
 func (b *Bridge) Validator(topic naming.TopicName, hasSchema bool) func(kafkabatch.Record) error {
 	names := b.Subjects.ValueSubjects(topic)
+	var passed schemaid.Name // most records name the same schema as the one before
+	var passedIn int64
 	return func(r kafkabatch.Record) error {
 		s := b.Subjects.Cached()
 		mark, _ := schemaid.Find(r.Header(schemaid.ValueHeader), r.Value)
-		if r.Value == nil || s.IsLiveIn(mark.Name, names) || !hasSchema && newest(s, names) == nil {
-			return nil
+		switch {
+		case r.Value == nil, passed != 0 && mark.Name == passed && s.Revision() == passedIn:
+		case s.IsLiveIn(mark.Name, names):
+			passed, passedIn = mark.Name, s.Revision()
+		case hasSchema || newest(s, names) != nil:
+			return ErrUnregistered
 		}
-		return ErrUnregistered
+		return nil
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package schemabridge gives a topic one schema for both protocols. Pulsar's clients know it as the topic's versions (package
-// schema), and name one in each entry. Kafka's know it as the subject TOPIC-value (package subjects), and name an id in each record.
+// schema), and name one in each entry. Kafka's know it as the subject TOPIC-value (package subjects), with an id in each record.
 //
 //	a version of the subject  ─ totopic.go ───▶  a version of the topic
 //	a version of the topic    ─ tosubject.go ─▶  a version of the subject

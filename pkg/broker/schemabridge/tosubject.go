@@ -113,7 +113,9 @@ func (e *export) withImports(ctx context.Context, file *protofile.File) (subject
 	return content, nil
 }
 
-func (e *export) register(ctx context.Context, subject string, content subjects.Content, hidden bool) (subjects.Registered, error) {
+func (e *export) register(
+	ctx context.Context, subject string, content subjects.Content, hidden bool,
+) (subjects.Registered, error) {
 	if parsed, _ := subjects.ParseSubject(subject); parsed != subject {
 		return subjects.Registered{}, subjects.ErrBadSubject
 	}

@@ -16,7 +16,7 @@ import (
 // remember their ids, which must not be given to others.
 const idsAfterBackup = 1_000_000
 
-// AddNewer adds to the records of a backup what has been registered since they were read, while the ends of its topics were taken.
+// AddNewer adds to the records of a backup what was registered while the ends of its topics were taken.
 func AddNewer(ctx context.Context, meta *metastore.Store, records map[string][]byte) error {
 	items, err := meta.List(ctx, Prefix)
 	count, _ := strconv.Atoi(string(records[countKey])) // it is absent at first

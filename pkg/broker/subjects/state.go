@@ -25,6 +25,9 @@ type State struct {
 // Size is what the limits bound.
 type Size struct{ Schemas, Versions, Settings, Bytes int }
 
+// Revision is different for each state of a registry.
+func (s *State) Revision() int64 { return s.revision }
+
 // Schema returns nil if none has the name.
 func (s *State) Schema(name schemaid.Name) *Schema {
 	var found *Schema

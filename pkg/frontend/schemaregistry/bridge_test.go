@@ -113,7 +113,8 @@ func (s *site) kafkaReads(version int64, value []byte) string {
 	if version != kafkabatch.NoVersion {
 		meta.SchemaVersion = []byte{7: byte(version)}
 	}
-	entry := must(entryformat.AppendSection(entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{HasIndex: true}), meta, value))
+	entry := must(entryformat.AppendSection(entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{HasIndex: true}),
+		meta, value))
 	s.marker.Begin()
 	_, records, _ := kafkatest.Read(must(s.marker.Fetched(s.t.Context(), entry)))
 	decoder := schemacodec.Marked{Get: func(ctx context.Context, version int64) (*schemacodec.Schema, error) {
@@ -171,13 +172,15 @@ func TestPulsarReadsAvroRecords(t *testing.T) {
 	}
 }
 
-// Whatever the schemas in a batch, a consumer gets what Avro's rules give it, or an error. If the topic has its schema, never that.
+// Whatever the schemas in a batch, a consumer gets what Avro's rules give it, or an error.
+// If the topic has its schema, it gets no error.
 func TestRandomBatchesGiveNoWrongValue(t *testing.T) {
 	for seed := range uint64(20) {
 		r, s := rand.New(rand.NewPCG(seed, 0)), start(t)
 		kinds := [][3]string{
 			{"long", "%d", "%d"}, {"string", `"d%d"`, `"v%d"`}, {`["null","int","string"]`, "null%.0d", "%d"},
-			{`{"type":"map","values":"double"}`, `{"d":%d}`, `{"a":%d,"b":2}`}, {`{"type":"long","logicalType":"timestamp-millis"}`, "%d", "%d"},
+			{`{"type":"map","values":"double"}`, `{"d":%d}`, `{"a":%d,"b":2}`},
+			{`{"type":"long","logicalType":"timestamp-millis"}`, "%d", "%d"},
 		}
 		random := func() (text, value string) {
 			var fields, values []string
@@ -305,4 +308,7 @@ func TestValidatingAllocatesNothing(t *testing.T) {
 	validate := s.bridge.Validator(topic, true)
 	expect(t, "the record", validate(r), nil)
 	expect(t, "allocations", testing.AllocsPerRun(1000, func() { validate(r) }), 0)
+	expect(t, "a bare value passes", validate(kafkabatch.Record{Value: r.Value[5:]}) == nil, false)
+	s.wants(200, "DELETE", "/subjects/t-value", "")
+	expect(t, "a deleted version passes", validate(r) == nil, false)
 }

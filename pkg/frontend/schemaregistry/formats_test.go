@@ -72,7 +72,8 @@ func TestCompatibility(t *testing.T) {
 
 func TestOneSchemaInManySpellings(t *testing.T) {
 	s := start(t)
-	printed := `{"type":"record","name":"R","namespace":"a","fields":[{"name":"x","type":` + record("S") + `},{"name":"y","type":"S"}]}`
+	printed := `{"type":"record","name":"R","namespace":"a","fields":[{"name":"x","type":` + record("S") +
+		`},{"name":"y","type":"S"}]}`
 	expect(t, "printed", s.register("avro", "", "\ufeff"+record("a.R", "x:"+record("a.S"), "y:a.S")+"\r\n").Text, printed)
 	expect(t, "the id", s.register("avro", "", printed).ID, 1)
 	s.register("outer", "", record("b.O", "s:a.S", "r:a.R"), subjects.Reference{Name: "a.R", Subject: "avro", Version: -1})

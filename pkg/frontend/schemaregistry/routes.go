@@ -28,28 +28,28 @@ var routeTable = []route{
 	{"GET", "schemas/guids/{guid}", authz.AnyRole, getSchema},
 	{"GET", "subjects", authz.AnyRole, listSubjects},
 	{"POST", "subjects/{subject}", authz.Lookup, lookUp},
-	{"DELETE", "subjects/{subject}", authz.TenantAdmin, deleteSubject},
+	{"DELETE", "subjects/{subject}", authz.DeleteRecords, deleteSubject},
 	{"GET", "subjects/{subject}/metadata", authz.Lookup, getByMetadata},
 	{"GET", "subjects/{subject}/versions", authz.Lookup, listVersions},
 	{"POST", "subjects/{subject}/versions", authz.Lookup, register},                              // *
 	{"GET", "subjects/{subject}/versions/{version}", authz.AnyRole, getVersion},                  // *
 	{"GET", "subjects/{subject}/versions/{version}/schema", authz.AnyRole, onlyText(getVersion)}, // *
 	{"GET", "subjects/{subject}/versions/{version}/referencedby", authz.Lookup, listReferrers},
-	{"DELETE", "subjects/{subject}/versions/{version}", authz.TenantAdmin, deleteVersion},
+	{"DELETE", "subjects/{subject}/versions/{version}", authz.DeleteRecords, deleteVersion},
 	{"POST", "compatibility/subjects/{subject}/versions", authz.Lookup, checkCompatibility},
 	{"POST", "compatibility/subjects/{subject}/versions/{version}", authz.Lookup, checkCompatibility},
 	{"GET", "config", authz.AnyRole, getConfig},
 	{"PUT", "config", authz.Superuser, putConfig},
 	{"DELETE", "config", authz.Superuser, deleteConfig},
 	{"GET", "config/{subject}", authz.Lookup, getConfig},
-	{"PUT", "config/{subject}", authz.TenantAdmin, putConfig},
-	{"DELETE", "config/{subject}", authz.TenantAdmin, deleteConfig},
+	{"PUT", "config/{subject}", authz.AlterConfigs, putConfig},
+	{"DELETE", "config/{subject}", authz.AlterConfigs, deleteConfig},
 	{"GET", "mode", authz.AnyRole, getMode},
 	{"PUT", "mode", authz.Superuser, putMode},
 	{"DELETE", "mode", authz.Superuser, deleteMode},
 	{"GET", "mode/{subject}", authz.Lookup, getMode},
-	{"PUT", "mode/{subject}", authz.TenantAdmin, putMode},
-	{"DELETE", "mode/{subject}", authz.TenantAdmin, deleteMode},
+	{"PUT", "mode/{subject}", authz.AlterConfigs, putMode},
+	{"DELETE", "mode/{subject}", authz.AlterConfigs, deleteMode},
 }
 
 func constant(answer any) func(*call) (any, error) {

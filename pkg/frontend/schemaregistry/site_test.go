@@ -43,7 +43,8 @@ func (s site) another(change ...func(*brokertest.Options)) *site {
 	s.bridge = s.Catalog.Schemas.Bridge
 	s.marker = s.bridge.NewMarker(topic)
 	s.handler = must(New(Options{
-		Bridge: s.bridge, Authenticator: s.Options.Authenticator, Authorizer: s.Catalog.Authorizer, Logger: slog.New(slog.DiscardHandler),
+		Bridge: s.bridge, Authenticator: s.Options.Authenticator, Authorizer: s.Catalog.Authorizer,
+		Logger: slog.New(slog.DiscardHandler),
 	}))
 	return &s
 }
@@ -64,7 +65,8 @@ func expect[T comparable](t *testing.T, what string, got, want T) {
 
 // call returns 200 or the error's code.
 func (s *site) call(method, path, body string) (code int, answer string) {
-	r, w := httptest.NewRequestWithContext(s.t.Context(), method, "http://localhost"+path, strings.NewReader(body)), httptest.NewRecorder()
+	r := httptest.NewRequestWithContext(s.t.Context(), method, "http://localhost"+path, strings.NewReader(body))
+	w := httptest.NewRecorder()
 	if s.role != "" {
 		r.Header.Set("Authorization", "Bearer "+s.role)
 	}

@@ -20,11 +20,15 @@ func (p Partition) registered(ctx context.Context, version int64) (*schemacodec.
 }
 
 // decodeMarked replaces what is shown of a key or a value that names a schema of the registry.
-func (ds *decoders) decodeMarked(ctx context.Context, m *Message, raw schemacodec.Message, properties []*pulsarpb.KeyValue) error {
+func (ds *decoders) decodeMarked(
+	ctx context.Context, m *Message, raw schemacodec.Message, properties []*pulsarpb.KeyValue,
+) error {
 	if ds.off || m.Encrypted || m.SchemaVersion != nil && !m.SchemaGuessed {
 		return nil
 	}
-	c := schemacodec.Candidate{Payload: raw.Key, Header: schemaid.KeyHeader, Properties: properties, Replicated: m.ReplicatedFrom != ""}
+	c := schemacodec.Candidate{
+		Payload: raw.Key, Header: schemaid.KeyHeader, Properties: properties, Replicated: m.ReplicatedFrom != "",
+	}
 	key, err := ds.marked.Decode(ctx, c)
 	if err != nil {
 		return err
