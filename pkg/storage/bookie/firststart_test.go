@@ -134,3 +134,15 @@ func TestFirstStartDeletesNoData(t *testing.T) {
 	os.Mkdir(filepath.Join(b.DataDir, "journal"), 0o755)
 	wantFirstStart(t, b, fault.ErrExistingState)
 }
+
+func TestALoneFounderBeginsOnceItsWitnessIsEmptyToo(t *testing.T) {
+	a, b, _, _ := emptyBookies(t)
+	a.Metadata, b.Metadata, a.Witnesses = a.Metadata[:1], a.Metadata[:1], []string{b.ListenAddress}
+	heldAtFirstStart(t, a, "the witness at")()
+	joined := make(chan error, 1)
+	go func() { joined <- FirstStart(t.Context(), b) }()
+	runAfterFirstStart(t, a)
+	if err := <-joined; err != nil {
+		t.Error(err)
+	}
+}
