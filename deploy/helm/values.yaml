@@ -31,6 +31,7 @@ clusterTls:
   brokerSecretName: ""
 
 # A port for Kafka's clients, such as 9092; 0: none. `tls` and `tokens` apply to it: a token is the password of SASL PLAIN.
+# With it comes the schema registry on 8081. broker.settings.schemaRegistryPort moves that, or closes it with "".
 kafka:
   port: 0
 
@@ -71,7 +72,7 @@ external:
   # In place of that, a host for each broker, in order.
   hosts: []
   # With NodePort, the ports of the first connection. The brokers take those that follow: 30101, 30102, …
-  nodePorts: {pulsar: 30100, web: 30200, kafka: 30300}
+  nodePorts: {pulsar: 30100, web: 30200, kafka: 30300, registry: 30400}
   # Of the Service for the first connection.
   annotations: {}
   # Of each broker's Service. The values may use $(POD_NAME) and $(HOST).

@@ -14,7 +14,7 @@ external:
   type: ""
   host: ""
   hosts: []
-  nodePorts: {pulsar: 30100, web: 30200, kafka: 30300}
+  nodePorts: {pulsar: 30100, web: 30200, kafka: 30300, registry: 30400}
   annotations: {}
   brokerAnnotations: {}
   serviceSpec: {}

@@ -32,7 +32,7 @@ kafka: {port: {{ int . }}, target: {{ eq (int .) 19092 | ternary 19093 19092 }}}
   {{- if hasKey $values.broker.settings . }}{{ fail (printf "external.type sets %s: take it out of broker.settings" .) }}{{ end -}}
 {{- end -}}
 {{- if eq $values.external.type "NodePort" -}}
-  {{- $taken := list -}}
+  {{- $taken := list (int64 $values.external.nodePorts.registry) -}}
   {{- range $name, $_ := include "geminga.externalPorts" . | fromYaml -}}
     {{- range add1 $values.broker.replicas | int | until -}}
       {{- $port := get $values.external.nodePorts $name | add . -}}

@@ -118,6 +118,9 @@ tokenPublicAlg: {{ .Values.tokens.algorithm }}
 {{- with (.root.Values.kafka).port }}
 kafka: {{ int . }}
 {{- end -}}
+{{- with include "geminga.registryPort" .root }}
+registry: {{ . }}
+{{- end -}}
 {{- end -}}
 {{- range $setting, $name := $names -}}
 {{- with get $settings $setting }}
@@ -144,5 +147,19 @@ firstStartWitnesses: {configMapKeyRef: {name: {{ include "geminga.name" .root }}
 {{- if include "geminga.readsScale" .root }}
 kubernetesPodName: $(POD_NAME)
 {{- end }}
+{{- else if include "geminga.registryPort" .root }}
+schemaRegistryPort: {{ include "geminga.registryPort" .root }}
 {{- end }}
+{{- end -}}
+
+{{/* The port of the schema registry, or nothing. It comes with Kafka's port, unless another port of the broker has its number. */}}
+{{- define "geminga.registryPort" -}}
+{{- $own := .Values.broker.settings -}}
+{{- $kafka := (.Values.kafka).port -}}
+{{- $taken := list $kafka $own.webServicePort $own.webServicePortTls $own.brokerServicePort $own.brokerServicePortTls $own.bindAddresses -}}
+{{- if hasKey $own "schemaRegistryPort" -}}
+{{- $own.schemaRegistryPort | default "" -}}
+{{- else if and $kafka (not (regexMatch "\\b8081\\b" (toJson $taken))) -}}
+8081
+{{- end -}}
 {{- end -}}

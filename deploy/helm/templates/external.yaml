@@ -25,6 +25,15 @@ spec:
       nodePort: {{ get $external.nodePorts $name | add $.offset }}
       {{- end }}
     {{- end }}
+    {{- /* Any broker serves the whole registry. */}}
+    {{- with and (not .offset) (include "geminga.registryPort" .root) }}
+    - name: registry
+      port: {{ . }}
+      targetPort: registry
+      {{- if eq $external.type "NodePort" }}
+      nodePort: {{ $external.nodePorts.registry }}
+      {{- end }}
+    {{- end }}
 {{- end -}}
 
 {{- $external := (include "geminga.values" . | fromJson).external -}}

@@ -144,6 +144,7 @@ func useREST(c *cluster, _ *load) {
 
 func useNodePorts(c *cluster, l *load) {
 	useREST(c, l)
+	c.shows(c.nodePort("30400"), "", "/config", "compatibilityLevel")
 	c.shows(c.webAddress, "", "/admin/v2/brokers/configuration/runtime", `"managedLedgerCacheSizeMB":"204"`)
 	if *ownCluster {
 		c.shows(c.nodePort("443"), consoleHost, "/", "<title>")
