@@ -35,7 +35,8 @@
 //	            entry for another cluster (entrycopy), and the move from a Pulsar (migration, verification)
 //	            or from a Kafka (kafkamove, kafkaclient, registrycopy)
 //	storage     bookies, their journal and their client; the state machines of ledgers and of the metadata; object stores
-//	security    who a client is (auth), what its role may do (authz), which pages may ask (origin), TLS (certs), and mutual TLS between the daemons (mtls)
+//	security    who a client is (auth, scram), what its role may do (authz, acl) and how fast (quota), which pages may ask (origin),
+//	            TLS (certs), and mutual TLS between the daemons (mtls)
 //	cli         the commands of geminga, which link nothing of brokers or bookies
 //	observe     health checks, metrics, traces and their export
 //	sys         I/O loops, executors, gossip, shared buffers, assertions and other tools that know nothing of messages

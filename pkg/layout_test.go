@@ -81,7 +81,9 @@ var layout = map[string]rules{
 
 	"broker/peerclients": {"metadata metastore", true, true},
 
-	"cli":          {"backups configs doctor groups manage messages migrate monitor policies regions session", false, false},
+	"cli": {
+		"backups configs doctor groups manage messages migrate monitor policies regions rights session", false, false,
+	},
 	"cli/backups":  {"adminclient session terminal units", false, true},
 	"cli/brokers":  {"adminclient client contexts naming session", false, false},
 	"cli/configs":  {"adminclient naming session", false, false},
@@ -100,6 +102,7 @@ var layout = map[string]rules{
 	"cli/monitor":  {"adminclient session terminal units", false, false},
 	"cli/policies": {"adminclient session units", false, false},
 	"cli/regions":  {"adminclient session textfile units", false, false},
+	"cli/rights":   {"acl adminclient naming quota session textfile units", false, false},
 	"cli/session":  {"adminclient contexts naming terminal textfile units", true, false},
 	"cli/terminal": {"", true, true},
 	"cli/units":    {"", false, false},
@@ -211,7 +214,7 @@ var layout = map[string]rules{
 	"observe/telemetry": {"series textfile tracing", true, true},
 	"observe/tracing":   {"ledger", false, false},
 
-	"remote/adminclient":  {"naming selfreport", false, false},
+	"remote/adminclient":  {"acl naming quota selfreport", false, false},
 	"remote/client":       {"entryformat murmur3 naming protocol protoscan pulsarpb", true, true},
 	"remote/entrycopy":    {"entryformat kafkabatch protoscan", false, false},
 	"remote/kafkaclient":  {"certs javastore kafkabatch kafkaimport textfile", true, true},
@@ -290,7 +293,7 @@ var layout = map[string]rules{
 	"sys/textfile":    {"", false, false},
 	"sys/recordcodec": {"", false, false},
 
-	"testkit/authtest":   {"auth", false, false},
+	"testkit/authtest":   {"acl auth", false, false},
 	"testkit/bookietest": {"invariant ledger metadata", true, true},
 	"testkit/brokertest": {
 		"balancer bookietest broker bubble catalog entryformat eventloop ingress jobs metadata naming ownership policy protocol " +

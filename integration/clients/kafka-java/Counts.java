@@ -17,6 +17,9 @@ public final class Counts {
 
   private static void restore(Fixture f, String guarantee) throws Exception {
     String output = f.name + "-counts";
+    if (System.getenv("LOGIN") != null) {
+      for (String line : Files.readAllLines(Path.of(System.getenv("LOGIN")))) f.settings.put(line.split("=")[0], line.split("=", 2)[1]);
+    }
     f.createTopic(2);
     f.admin().createTopics(List.of(new NewTopic(output, 2, (short) 1))).all().get();
     StreamsBuilder builder = new StreamsBuilder();

@@ -74,6 +74,7 @@ check_connect() {
 		{key,value}.converter=org.apache.kafka.connect.storage.StringConverter offset.flush.interval.ms=500 scheduled.rebalance.max.delay.ms=0 \
 		"config.storage.topic=$t-configs" "offset.storage.topic=$t-offsets" "status.storage.topic=$t-status" \
 		{config,offset,status}.storage.replication.factor=1 >"$TMPDIR/worker.properties"
+	[ -z "${LOGIN:-}" ] || sed 'p; s/^/producer./p; s/^producer/consumer/' "$LOGIN" >>"$TMPDIR/worker.properties"
 	seq 1 3 >"$TMPDIR/in"
 	start_worker
 	check_eventually connect/start '^\[\]' connect connectors

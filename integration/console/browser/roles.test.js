@@ -25,6 +25,50 @@ test('an administrator signs in by password, and grants a permission', async () 
   await page.getByLabel('Role', { exact: true }).fill('reader');
   await submit(page, 'Grant');
   await see(rowsOf(page, 'Permissions'), 'consume');
+});
+
+test('it keeps ACLs, users and quotas, and asks what a role may do', async () => {
+  const role = '<b>app</b>';
+  await visit(page, 'access');
+  await press(page, 'Add an ACL');
+  await page.getByLabel('Role', { exact: true }).fill(role);
+  await page.getByLabel('Name').fill('app-');
+  await page.getByLabel('It is a prefix').check();
+  await submit(page, 'Add');
+  await see(rowsOf(page, 'ACLs'), role);
+
+  await visit(page, 'access/check');
+  for (const [who = '', topic = '', answer = ''] of [[role, 'app-1', 'An ACL says'], [role, 'open', 'has no ACL'], ['reader', 'open', 'a grant on the topic']]) {
+    await page.getByLabel('Role', { exact: true }).fill(who);
+    await page.getByLabel('Name').fill(topic);
+    await press(page, 'Check');
+    await see(page, answer);
+  }
+
+  await visit(page, 'access/users');
+  await press(page, 'Set a password');
+  await page.getByLabel('User', { exact: true }).fill(role);
+  await page.getByLabel('Password', { exact: true }).fill('secret');
+  await submit(page, 'Set');
+  await see(rowsOf(page, 'Users'), 'SCRAM-SHA-512');
+
+  await visit(page, 'access/quotas');
+  await press(page, 'Set a quota');
+  await page.getByLabel('Role', { exact: true }).fill(role);
+  await page.getByLabel('Produce').fill('2048');
+  await submit(page, 'Set');
+  await see(rowsOf(page, 'Quotas'), '2 KiB/s');
+
+  for (const [path = '', label = ''] of [['access', 'ACLs'], ['access/users', 'Users'], ['access/quotas', 'Quotas']]) {
+    await visit(page, path);
+    await rowsOf(page, label).getByRole('button').click();
+    await submit(page, 'Delete');
+    await see(page, 'There are none');
+  }
+});
+
+test('signing out leaves nothing in the browser', async () => {
+  await visit(page, 'topics/persistent/public/default/open/permissions');
   await press(page, 'Sign out');
   await page.getByLabel('Token').waitFor();
   assert.equal(await page.evaluate(() => sessionStorage.length + localStorage.length), 0);

@@ -82,7 +82,7 @@ func showGroup(ctx context.Context, c session.Call) error {
 			protocol += ", for " + g.ProtocolType
 		}
 		c.Out.Fields("Group", g.ID, "State", g.State, "Protocol", protocol, "Assignor", g.Assignor,
-			"Members", units.Count(g.MemberCount), "Lag", countOf(g.Lag))
+			"Members", units.Count(g.MemberCount), "Lag", countOf(g.Lag), "Owner", strings.Join(g.Owners, ", "))
 		printPositions(c, &g)
 		printMembers(c, &g)
 	})

@@ -27,11 +27,11 @@ var defaultNamespace = naming.NamespaceName{Tenant: "public", Namespace: "defaul
 // rig is a broker with a Kafka listener without SASL, and one with it.
 type rig struct {
 	*brokertest.Broker
-	t     *testing.T
+	t     testing.TB
 	kafka *kafka.Frontend
 }
 
-func start(t *testing.T, change ...func(*brokertest.Options)) *rig {
+func start(t testing.TB, change ...func(*brokertest.Options)) *rig {
 	r := &rig{t: t, kafka: kafka.New(kafka.Options{
 		Listeners: []kafka.Listener{
 			{Name: "PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0"},
@@ -53,7 +53,7 @@ func start(t *testing.T, change ...func(*brokertest.Options)) *rig {
 var roles = []string{"nobody", "stranger", "consumer", "producer", "admin", "root"}
 
 // startGuarded opens a broker on which the roles root, admin, producer and consumer may do that in public/default.
-func startGuarded(t *testing.T) *rig {
+func startGuarded(t testing.TB) *rig {
 	a, err := auth.New(auth.Options{Providers: []auth.Provider{authtest.RoleAsToken{}}, AnonymousRole: "nobody"})
 	r := start(t, func(o *brokertest.Options) {
 		o.Authenticator, o.Authorization = a, authz.Rules{Enabled: true, Superusers: []string{"root"}}

@@ -199,3 +199,29 @@ func TestGrantThatTheWatchHasNotBrought(t *testing.T) {
 	p.Expect(pulsarpb.BaseCommand_ERROR) // the PING has waited
 	p.Expect(pulsarpb.BaseCommand_PONG)
 }
+
+func addACLs(t *testing.T, s *brokertest.Broker, lines ...string) {
+	if err := s.Catalog.Access.CreateACLs(t.Context(), authtest.ACLs(t, lines...)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestACLsApplyToPulsarsClients(t *testing.T) {
+	s := startGuarded(t)
+	addACLs(t, s, "allow app read topic *", "allow app write topic *", "allow app read group mine", "deny consumer read group mine",
+		"deny producer create topic *")
+	topic, missing := brokertest.Name(1), brokertest.Name(2)
+	connectRole(t, s, "root").Producer(topic, 1, "")
+	p := connectRole(t, s, "app")
+	p.Producer(topic, 1, "")
+	p.Subscribe(brokertest.Subscribing{Topic: topic, Name: "mine", Id: 1})
+	p.Subscribe(brokertest.Subscribing{Topic: topic, Name: "any reader", Id: 2, Transient: true})
+	wantDenied(p, brokertest.Subscribing{Topic: topic, Name: "theirs", Id: 3}.Command(p.Id()))
+	wantDenied(p, brokertest.Subscribing{Topic: missing, Name: "mine", Id: 4}.Command(p.Id()))
+	wantDenied(connectRole(t, s, "producer"), brokertest.ProducerCommand(missing, 1, 1, ""))
+	wantDenied(connectRole(t, s, "consumer"), brokertest.Subscribing{Topic: topic, Name: "mine"}.Command(p.Id()))
+
+	addACLs(t, s, "deny app write topic * 127.0.0.1", "deny app read topic * 192.0.2.1")
+	p.Expect(pulsarpb.BaseCommand_CLOSE_PRODUCER)
+	wantDenied(p, brokertest.ProducerCommand(topic, 1, 1, ""))
+}

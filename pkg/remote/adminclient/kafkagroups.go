@@ -11,12 +11,13 @@ const kafkaRoot = ownRoot + "/kafka"
 
 // GroupSummary describes one of Kafka's groups.
 type GroupSummary struct {
-	ID           string `json:"id"`
-	State        string `json:"state"` // in Kafka's words, such as Stable or Empty
-	Type         string `json:"type"`  // classic or consumer
-	ProtocolType string `json:"protocolType"`
-	MemberCount  int    `json:"memberCount"`
-	Lag          *int64 `json:"lag"` // nil: it has no offset, or the lag is not known
+	ID           string   `json:"id"`
+	State        string   `json:"state"` // in Kafka's words, such as Stable or Empty
+	Type         string   `json:"type"`  // classic or consumer
+	ProtocolType string   `json:"protocolType"`
+	MemberCount  int      `json:"memberCount"`
+	Lag          *int64   `json:"lag"` // nil: it has no offset, or the lag is not known
+	Owners       []string `json:"owners,omitempty"`
 }
 
 // ListedGroup is a group with what its topics tell about it.

@@ -2,6 +2,7 @@ import { events, explain, getAuthorization, setAuthorization } from './api/http.
 import { loadSession, session } from './api/session.js';
 import { h } from './lib/dom.js';
 import { here, links } from './lib/links.js';
+import { accessPage } from './pages/access/access.js';
 import { bookiesPage } from './pages/bookies.js';
 import { brokersPage } from './pages/brokers.js';
 import { groupPage } from './pages/groups/group.js';
@@ -37,6 +38,7 @@ const routes = [
   ['tenants', [0, 1], tenantsPage, links.tenants],
   ['namespaces', [2, 3], namespacePage, links.tenants],
   ['transactions', [0], transactionsPage, links.transactions],
+  ['access', [0, 1], accessPage, links.access()],
   ['brokers', [0], brokersPage, links.brokers],
   ['bookies', [0], bookiesPage, links.bookies],
 ];

@@ -313,6 +313,7 @@ export interface GroupSummary {
   type: string;
   protocolType: string;
   memberCount: number;
+  owners?: string[];
   lag: number | null;
 }
 

@@ -18,6 +18,8 @@ export const links = {
   replication: '#/replication',
   schemas: '#/schemas',
   tenants: '#/tenants',
+  /** @param {string} [tab] */
+  access: (tab = '') => `#/access${tab && `/${tab}`}`,
   /** @param {Query} [query] */
   subscriptions: (query = {}) => `#/subscriptions${queryText(query)}`,
   /** @param {Query} [query] */

@@ -20,6 +20,7 @@ export function destinations() {
     { label: 'Brokers', href: links.brokers, icon: 'brokers', key: 'b', group: 'Cluster' },
     { label: 'Bookies', href: links.bookies, icon: 'bookies', key: 'd', group: 'Cluster' },
     { label: 'Transactions', href: links.transactions, icon: 'transactions', key: 'x', group: 'Cluster' },
+    { label: 'Access', href: links.access(), icon: 'lock', key: 'a', group: 'Cluster' },
   ];
   return all.filter(({ group }) => session.superuser || group !== 'Cluster');
 }

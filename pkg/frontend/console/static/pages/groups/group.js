@@ -21,6 +21,7 @@ function summary(g) {
   return figures([
     ['State', groupState(g.state)],
     ['Members', count(g.memberCount)],
+    g.owners !== undefined && ['Owner', h('bdi', {}, g.owners.join(', '))],
     ['Lag', g.lag === null ? '–' : count(g.lag)],
     ['Topics', count(topics.size), plural(g.partitions.length, 'partition')],
     ['Protocol', g.type, h('bdi', {}, [g.protocolType !== 'consumer' && g.protocolType, g.assignor].filter(Boolean).join(', '))],

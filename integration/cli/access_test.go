@@ -1,0 +1,33 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestACLsUsersAndQuotasByTheManualAndFromABackup(t *testing.T) {
+	t.Parallel()
+	objects := t.TempDir()
+	guarded := []string{
+		"authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=root", "anonymousUserRole=root",
+		"authenticationProviders=AuthenticationProviderToken", "tokenSecretKey=data:;base64," + strings.Repeat("c2Vj", 11),
+	}
+	source := startWithStore(t, objects, guarded...)
+	source.follow(stepsOf(t, "operating/acls.md", 5))
+	source.run(0, "\uFEFFpass wörd\r\n", "users", "set", "billing", "-")
+	source.ok("produce", "orders", "one")
+	source.ok("acls", "deny", "*", "write", "--topic", "public/default/or", "--prefix")
+	source.fails(2, "name a resource", "acls", "allow", "billing", "read")
+	source.fails(2, "the operations on a group", "acls", "allow", "billing", "write", "--group", "g")
+	source.fails(3, "no such ACL", "acls", "delete", "counts", "--topic", "counts-", "--yes")
+	source.prints("Deleted 1 ACL.\n", "acls", "delete", "counts", "--topic", "counts-", "--prefix", "--yes")
+
+	b := startWithStore(t, objects, guarded...)
+	b.ok("restore", decoded[backup](source.user, "backup").ID)
+	b.shows("ROLE …\nbilling … orders …\n* … public/default/or …", "acls", "list", "--topic", "orders")
+	b.shows("ROLE …\nbilling … none … 10…MiB/s", "quotas", "list")
+	b.fails(4, "is refused by an ACL", "acls", "check", "billing", "write", "--topic", "orders")
+	b.run(0, "pass wörd", "contexts", "set", "billing", "--url", "http://"+b.proc.HTTP, "--user", "billing", "--password-file", "-")
+	b.prints("one\n", "tail", "orders", "--context", "billing")
+	b.fails(4, "is refused by an ACL", "produce", "orders", "two", "--context", "billing")
+}

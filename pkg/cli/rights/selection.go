@@ -1,0 +1,95 @@
+package rights
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"geminga/pkg/cli/session"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/security/acl"
+)
+
+// selection is the flags that name resources.
+type selection struct {
+	topics, groups, transactionalIDs []string
+	cluster, prefix                  bool
+	host                             string
+}
+
+func (f *selection) addTo(cmd *cobra.Command) *cobra.Command {
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.topics, "topic", nil, "a topic as Kafka's clients name it, or tenant/namespace/topic")
+	flags.StringArrayVar(&f.groups, "group", nil, "a Kafka group, and the subscriptions of that name")
+	flags.StringArrayVar(&f.transactionalIDs, "transactional-id", nil, "a transactional id")
+	flags.BoolVar(&f.cluster, "cluster", false, "the cluster")
+	flags.StringVar(&f.host, "host", "", "the client's IP address; in an ACL also a range of them")
+	return cmd
+}
+
+func (f *selection) addWithPrefix(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVar(&f.prefix, "prefix", false, "the names are prefixes")
+	return f.addTo(cmd)
+}
+
+func (f *selection) patterns() (all []acl.Pattern) {
+	kind := acl.Literal
+	if f.prefix {
+		kind = acl.Prefixed
+	}
+	for _, name := range f.topics {
+		name = strings.TrimPrefix(name, naming.Persistent+"://")
+		all = append(all, acl.Pattern{ResourceType: acl.Topic, PatternType: kind, Name: name})
+	}
+	for _, name := range f.groups {
+		all = append(all, acl.Pattern{ResourceType: acl.Group, PatternType: kind, Name: name})
+	}
+	for _, name := range f.transactionalIDs {
+		all = append(all, acl.Pattern{ResourceType: acl.TransactionalID, PatternType: kind, Name: name})
+	}
+	if f.cluster {
+		all = append(all, acl.Pattern{ResourceType: acl.Cluster, PatternType: acl.Literal, Name: acl.ClusterName})
+	}
+	return all
+}
+
+// names reports whether the flags name exactly the resource and the host of a binding, or leave them open.
+func (f *selection) names(b acl.Binding) bool {
+	patterns := f.patterns()
+	open := len(patterns) == 0 && (!f.prefix || b.PatternType == acl.Prefixed)
+	return (open || slices.Contains(patterns, b.Pattern)) && (f.host == "" || f.host == b.Host)
+}
+
+// touches is names, but also true for a wildcard or a prefix that covers a resource. home is the namespace of Kafka's clients.
+func (f *selection) touches(b acl.Binding, home string) bool {
+	inFull := func(p acl.Pattern) acl.Pattern {
+		if p.ResourceType == acl.Topic && !strings.Contains(p.Name, "/") {
+			p.Name = home + "/" + p.Name
+		}
+		return p
+	}
+	covers := func(p acl.Pattern) bool {
+		filter, full := acl.Everything(), b
+		filter.ResourceType, filter.PatternType, filter.Name = p.ResourceType, acl.Match, new(inFull(p).Name)
+		full.Pattern = inFull(b.Pattern)
+		return filter.Matches(full)
+	}
+	return f.names(b) || (f.host == "" || f.host == b.Host) && slices.ContainsFunc(f.patterns(), covers)
+}
+
+func roleIn(text string) string { return strings.TrimPrefix(text, acl.UserPrefix) }
+
+// operationsIn takes words that may be lists with commas.
+func operationsIn(words []string) (all []acl.Operation, _ error) {
+	for _, word := range words {
+		for name := range strings.SplitSeq(word, ",") {
+			var op acl.Operation
+			if err := op.UnmarshalText([]byte(name)); err != nil {
+				return nil, session.Invalid(err)
+			}
+			all = append(all, op)
+		}
+	}
+	return all, nil
+}
