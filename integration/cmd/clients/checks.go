@@ -33,7 +33,7 @@ var featureNames = []string{
 	"partitions-update", "consumer-stats", "terminate", "http-lookup", "reconnect", "transactions",
 	"idempotence", "groups", "cooperative-groups", "static-members", "consumer-protocol", "topic-admin", "group-admin", "configs",
 	"two-protocols",
-	"tls", "authentication", "authorization", "sasl-plain", "sasl-oauthbearer",
+	"tls", "authentication", "authorization", "sasl-plain", "sasl-scram", "sasl-oauthbearer", "acls", "quotas",
 	"kafka-topics", "kafka-configs", "kafka-consumer-groups", "kafka-transactions", "console-tools", "streams",
 	"connect", "mirror-maker",
 	"pulsar-admin", "pulsar-client", "proxy", "websocket-proxy",

@@ -126,19 +126,16 @@ func (c *conn) request(root *eventloop.Root, frame []byte) (handled bool, _ erro
 	}
 	r := reader{b: frame}
 	h := readHeader(&r)
-	keys := c.front.keys
-	switch {
-	case r.bad:
+	if r.bad {
 		return false, errMalformed
-	case h.key < 0 || int(h.key) >= len(keys) || !keys[h.key].served:
-		return false, fmt.Errorf("the request %s (%d) is not supported", kmsg.NameForKey(h.key), h.key)
-	case kmsg.Key(h.key) != kmsg.ApiVersions && (h.version < keys[h.key].least || h.version > keys[h.key].most):
-		return false, fmt.Errorf("version %d of %s is not supported", h.version, kmsg.NameForKey(h.key))
+	}
+	if err := c.front.checkServed(h.key, h.version); err != nil {
+		return false, err
 	}
 	if string(h.clientID) != c.clientID {
 		c.clientID = string(h.clientID)
 	}
-	if !keys[h.key].beforeLogin && c.produce.answer == nil {
+	if !c.front.keys[h.key].beforeLogin && c.produce.answer == nil {
 		if ok, err := c.loggedIn(); !ok || c.heldByQuota(kmsg.Key(h.key)) {
 			return false, err
 		}
@@ -149,6 +146,16 @@ func (c *conn) request(root *eventloop.Root, frame []byte) (handled bool, _ erro
 	}
 	c.fetches = c.fetches || kmsg.Key(h.key) == kmsg.Fetch
 	return c.start(r.b, func(body []byte, a *answer) error { return c.decodeAndHandle(h, body, a) }), nil
+}
+
+func (f *Frontend) checkServed(key, version int16) error {
+	switch {
+	case key < 0 || int(key) >= len(f.keys) || !f.keys[key].served:
+		return fmt.Errorf("the request %s (%d) is not supported", kmsg.NameForKey(key), key)
+	case kmsg.Key(key) != kmsg.ApiVersions && (version < f.keys[key].least || version > f.keys[key].most):
+		return fmt.Errorf("version %d of %s is not supported", version, kmsg.NameForKey(key))
+	}
+	return nil
 }
 
 // start runs a handler on a copy of its request, unless earlier requests are unanswered. The handler's error closes the

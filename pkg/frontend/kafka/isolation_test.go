@@ -52,7 +52,7 @@ func startIsolation(t *testing.T) *isolationRig {
 }
 
 func (r *isolationRig) connectPulsar() {
-	r.pulsar = brokertest.Connect(r.t, r.Broker)
+	r.pulsar = brokertest.Connect(r.t.(*testing.T), r.Broker)
 	r.pulsar.Producer(partitionName, 1, "")
 }
 

@@ -34,7 +34,7 @@ func Parse(t *testing.T, text string) naming.TopicName {
 }
 
 // Steps compares outcomes, in order.
-func Steps(t *testing.T, pairs ...error) {
+func Steps(t testing.TB, pairs ...error) {
 	t.Helper()
 	for i := 0; i < len(pairs); i += 2 {
 		if !errors.Is(pairs[i], pairs[i+1]) {

@@ -30,7 +30,7 @@ import (
 const Patience = 10 * time.Second
 
 // Start opens a broker on bookies in memory.
-func Start(t *testing.T, change ...func(*Options)) (*Broker, *bookietest.Cluster) {
+func Start(t testing.TB, change ...func(*Options)) (*Broker, *bookietest.Cluster) {
 	t.Helper()
 	cluster := bookietest.New(bookietest.Options{})
 	s := StartOn(t, cluster, change...)
