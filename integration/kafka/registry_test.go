@@ -165,21 +165,22 @@ func TestOneSchemaForBothProtocols(t *testing.T) {
 	testkit.AllSucceed(t, job(s, part))
 	check(s, "copy")
 	restored := standaloneWithRegistry(t, store)
-	restored.register("other", sr.Schema{Schema: `"int"`})
-	s.wantIn("a restore over another's id", fmt.Sprint(job(restored, part)), "another schema with the id 1")
+	testkit.AllSucceed(t, restored.registry().SetMode(s.ctx(), sr.ModeImport, "other")[0].Err)
+	testkit.Must[sr.SubjectSchema](t)(restored.registry().CreateSchemaWithIDAndVersion(s.ctx(), "other", sr.Schema{Schema: `"int"`}, v1, 1))
+	s.wantIn("a restore over another's id", fmt.Sprint(job(restored, part)), fmt.Sprint("another schema with the id ", v1))
 	for _, how := range []sr.DeleteHow{sr.SoftDelete, sr.HardDelete} {
 		testkit.Must[[]int](t)(restored.registry().DeleteSubject(s.ctx(), "other", how))
 	}
 	testkit.AllSucceed(t, job(restored, adminclient.BackupRequest{Kind: "restore"}))
 	check(restored, "t")
-	if id := restored.register("u", sr.Schema{Schema: `"long"`}); id <= s.register("u", sr.Schema{Schema: `"int"`}) {
+	if id := restored.register("u", sr.Schema{Schema: `"long"`}); id == s.register("u", sr.Schema{Schema: `"int"`}) {
 		t.Errorf("the id %d was given out after the backup, and again after the restore", id)
 	}
 
 	s.geminga("policies", "set", "t", "schema-validation", "on")
 	testkit.AllSucceed(t, s.sendBatch("t", old, nil))
 	for _, value := range [][]byte{unknown, {84, 14}, withID(s.register("u", sr.Schema{Schema: `"int"`}), nil, 2)} {
-		s.wantError(fmt.Sprint("with validation, ", value), s.sendBatch("t", value), kerr.InvalidRecord)
+		s.wantError(fmt.Sprintf("with validation, %x", value), s.sendBatch("t", value), kerr.InvalidRecord)
 	}
 	s.checkProtoFiles()
 	s.checkOrderOfABacklog()
@@ -223,7 +224,7 @@ func (s *registrySite) checkProtoFiles() {
 	s.geminga("schemas", "add", "orders", filepath.Join(dir, "order.proto"), "--message", "Order")
 	s.geminga("produce", "orders", `{"item":{"n":5}}`)
 	id := testkit.Must[sr.SubjectSchema](s.t)(s.registry().SchemaByVersion(s.ctx(), "orders-value", -1)).ID
-	s.wantIn("Protobuf for Kafka", fmt.Sprint(s.values("orders", 1)), fmt.Sprint(withID(id, []int{1}, 10, 2, 8, 5)))
+	s.wantIn("Protobuf for Kafka", fmt.Sprint(s.values("orders", 1)), fmt.Sprint([][]byte{withID(id, []int{1}, 10, 2, 8, 5)}))
 	testkit.AllSucceed(s.t, s.sendBatch("orders", withID(id, []int{1}, 10, 2, 8, 6)))
 	s.wantIn("Protobuf in geminga", s.geminga("tail", "orders"), `{"item":{"n":6}}`)
 

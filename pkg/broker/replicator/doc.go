@@ -6,7 +6,7 @@
 //	  topicReplicators      one topic's replicators                          topic.go
 //	    subscriptionSync    snapshots and updates                            subscriptions.go
 //	    replicator          a consumer here and a producer there             replicator.go, markers.go, idle.go
-//	      session           one registration of that producer                session.go, connect.go, partitions.go
+//	      session           one registration of that producer                session.go, connect.go, partitions.go, registry.go
 //
 // A topicReplicators runs on its topic's executor, and a replicator on that of its subscription. What waits for another cluster
 // runs on goroutines, of which each cluster has its own limited number.

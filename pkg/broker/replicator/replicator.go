@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topicstats"
@@ -123,6 +122,10 @@ func (r *replicator) advance() {
 		r.connect()
 	case r.schema != noVersion:
 		r.translate(s, r.schema)
+	case len(s.registry.uncompared) > 0:
+		r.compareIDs(s)
+	case len(s.registry.untranslated) > 0:
+		r.translateEntries(s)
 	default:
 		r.paused = false
 		r.consumer.Redeliver(nil)
@@ -167,7 +170,9 @@ func (r *replicator) acknowledge() {
 func (r *replicator) Deliver(_ *subscription.Consumer, ds []subscription.Delivery) {
 	for i := range ds {
 		r.delivered += int64(ds[i].Messages)
-		if !r.paused {
+		if r.paused {
+			r.addToTranslation(ds[i].Entry.Position, ds[i].Entry.Payload.Data)
+		} else {
 			r.paused = !r.send(ds[i].Entry.Position, ds[i].Entry.Payload.Data)
 		}
 		ds[i].Entry.Payload.Release()
@@ -201,9 +206,10 @@ func (r *replicator) send(at ledger.Position, entry []byte) bool {
 	if c.Kafka {
 		r.kafka = s.pipe.Broker().Features.GetSupportsKafkaBatches()
 		if !r.kafka {
-			return r.send(at, kafkabatch.ToPulsar(entry))
+			converted, ready := r.asPulsarEntry(s, at, entry)
+			return ready && r.send(at, converted)
 		}
-		if !s.announcedKafka {
+		if !s.announcedKafka || !r.idsCompared(s) {
 			return false
 		}
 	}

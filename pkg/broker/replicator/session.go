@@ -31,8 +31,9 @@ type session struct {
 	ended          error  // if that came before the replicator had taken the session
 
 	schemas  map[int64][]byte // the other cluster's versions, by ours
-	frames   *client.Frames   // not yet written
-	sent     []sentEntry      // without a receipt, from head on
+	registry registryWork
+	frames   *client.Frames // not yet written
+	sent     []sentEntry    // without a receipt, from head on
 	head     int
 	bytes    int       // of those
 	progress time.Time // of the last receipt, or of the first entry since

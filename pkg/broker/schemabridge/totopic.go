@@ -187,8 +187,5 @@ func (b *Bridge) Named(ctx context.Context, name schemaid.Name, message int) (no
 		found = native(messages[message])
 	}
 	found.Properties = map[string]string{schemaid.IDProperty: fmt.Sprint(stored.ID)}
-	if stored.Imported {
-		found.Properties[schemaid.ImportedProperty] = "true"
-	}
 	return found, nil
 }

@@ -16,8 +16,9 @@ import (
 // Translator rewrites Kafka's records for one of Pulsar's consumers. It is for one goroutine at a time.
 type Translator struct {
 	history
-	names    []string
-	declared schema.Schema
+	names     []string
+	declared  schema.Schema
+	forCopies bool
 
 	own     *form // the declared schema; with AUTO_CONSUME the topic's newest, or nil
 	known   int   // history.changes when the two fields below were empty
@@ -111,7 +112,7 @@ func (t *Translator) translate(ctx context.Context, c *kafkabatch.Converted) (_ 
 		if t.own.kind == schema.KeyValue {
 			err = t.refusePair(ctx, m)
 		} else if mark, ok := schemaid.Find(m.SchemaHeader, m.Value); ok && m.Value != nil {
-			writers[i], err = t.unmark(ctx, m, mark, c.Replicated)
+			writers[i], err = t.unmark(ctx, m, mark)
 		}
 		if err != nil {
 			return nil, err
@@ -122,7 +123,11 @@ func (t *Translator) translate(ctx context.Context, c *kafkabatch.Converted) (_ 
 		return nil, nil
 	}
 	common := t.unify(c.Messages, writers)
-	return c.Rewrite(t.exposeFaults(c.Messages, common), t.misfit()), nil
+	entry, whole := c.Rewrite(t.exposeFaults(c.Messages, common), t.misfit())
+	if t.forCopies && !whole {
+		return nil, ErrNotCopied
+	}
+	return entry, nil
 }
 
 // schemaNamed returns nil if there is none. A record can reach a broker before the watch has brought its schema.
@@ -159,7 +164,7 @@ func (t *Translator) refusePair(ctx context.Context, m *kafkabatch.Message) erro
 
 // unmark cuts the mark off a value and returns its writer. It returns none for bare Avro that only begins like a mark, and for a
 // message to which it has given a fault.
-func (t *Translator) unmark(ctx context.Context, m *kafkabatch.Message, mark schemaid.Mark, replicated bool) (*writer, error) {
+func (t *Translator) unmark(ctx context.Context, m *kafkabatch.Message, mark schemaid.Mark) (*writer, error) {
 	stored, err := t.schemaNamed(ctx, mark.Name)
 	if err != nil {
 		return nil, err
@@ -167,13 +172,10 @@ func (t *Translator) unmark(ctx context.Context, m *kafkabatch.Message, mark sch
 	var w *writer
 	var payload []byte
 	why := "which the registry does not have"
-	switch {
-	case stored == nil:
-	case replicated && !mark.Name.IsGUID() && !stored.Imported:
-		why = "and comes from another cluster, whose schemas have not been imported"
-	default:
+	if stored != nil {
 		why = "and does not fit that schema"
-		if w, payload, err = t.writerOf(ctx, stored, mark); err != nil {
+		w, payload, err = t.writerOf(ctx, stored, mark)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -4,8 +4,9 @@
 //	/registry/schemas/<id>                  Schema; written once, and deleted with its last Version
 //	/registry/versions/<subject>/<number>   Version
 //	/registry/settings/<subject>            Settings; the empty subject has those of the registry
-//	/registry/ids                           the format, and the highest id that was counted
 //	/registry/~count                        a counter of the keys above
+//
+// Any other key makes the registry unreadable, so a later format can lock this build out by adding one.
 //
 // Each broker watches all keys, and keeps a State that never changes, so that loops can read it. There is no leader. Every
 // transaction ends by adding to the counter, on the condition that it has not changed. Its version therefore says how new a

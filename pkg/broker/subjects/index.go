@@ -50,7 +50,6 @@ func (v *Version) places() []place {
 }
 
 func (*Settings) places() []place    { return nil }
-func (*ids) places() []place         { return nil }
 func (u unreadable) places() []place { return []place{{index: unreadableRecords, text: string(u)}} }
 
 type entry struct {

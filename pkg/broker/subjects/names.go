@@ -58,6 +58,14 @@ func (n Names) ValueSubjects(topic naming.TopicName) []string {
 	return all
 }
 
+// KeyAndValueSubjects returns the ValueSubjects, and those that may describe the keys.
+func (n Names) KeyAndValueSubjects(topic naming.TopicName) (all []string) {
+	for _, subject := range n.ValueSubjects(topic) {
+		all = append(all, subject, strings.TrimSuffix(subject, valueSuffix)+keySuffix)
+	}
+	return all
+}
+
 func withNamespace(topic naming.TopicName) string {
 	return topic.NamespaceName().String() + "/" + topic.Local
 }

@@ -16,10 +16,7 @@ const (
 	schemasPrefix  = Prefix + "schemas/"
 	versionsPrefix = Prefix + "versions/"
 	settingsPrefix = Prefix + "settings/"
-	idsKey         = Prefix + "ids"
 	countKey       = Prefix + "~count"
-
-	format = 1
 )
 
 // The types of schemas.
@@ -79,11 +76,6 @@ type Settings struct {
 	Mode      string `json:"mode,omitempty"`
 }
 
-type ids struct {
-	Format int   `json:"format"`
-	Last   int32 `json:"last"`
-}
-
 // record is the value of a key.
 type record interface {
 	key() string
@@ -95,7 +87,6 @@ func (v *Version) key() string {
 	return fmt.Sprint(versionsPrefix, metadata.Escape(v.Subject), "/", v.Number)
 }
 func (s *Settings) key() string { return settingsPrefix + metadata.Escape(s.Subject) }
-func (*ids) key() string        { return idsKey }
 
 func (v *Version) String() string { return fmt.Sprintf("version %d of %.300q", v.Number, v.Subject) }
 
@@ -115,8 +106,7 @@ type unreadable string
 func (u unreadable) key() string { return string(u) }
 
 func decode(key string, value []byte) record {
-	counted := &ids{}
-	var r record = counted
+	var r record
 	switch {
 	case strings.HasPrefix(key, schemasPrefix):
 		r = &Schema{}
@@ -125,7 +115,7 @@ func decode(key string, value []byte) record {
 	case strings.HasPrefix(key, settingsPrefix):
 		r = &Settings{}
 	}
-	if json.Unmarshal(value, r) != nil || r.key() != key || counted.Format > format {
+	if r == nil || json.Unmarshal(value, r) != nil || r.key() != key {
 		return unreadable(key)
 	}
 	return r

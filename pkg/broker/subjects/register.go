@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/md5"
 	"fmt"
-	"hash/crc32"
 	"math"
 	"slices"
 
@@ -21,8 +20,6 @@ const (
 	MaxSubjectVersions = 2000
 
 	maxNumber = math.MaxInt32
-	// The schemas of topics get ids from here on, by their digests. So they are in the way of no import and no restore.
-	firstTopicID = 1 << 30
 )
 
 // Registered is a version with its schema.
@@ -96,10 +93,7 @@ func (c *Candidate) add(s *State, out changes) (Registered, error) {
 	stored := first(from[*Schema](s, place{index: schemasByDigest, text: c.Schema.Digest}, equal))
 	if stored == nil {
 		stored = new(c.Schema)
-		stored.ID = s.lastID() + 1
-		if v.FromTopic || stored.ID >= firstTopicID {
-			stored.ID = int32(crc32.ChecksumIEEE([]byte(stored.Digest))>>3) + firstTopicID
-		}
+		stored.ID = c.proposedID()
 		for s.Schema(schemaid.OfID(stored.ID)) != nil {
 			stored.ID++
 		}
@@ -162,9 +156,6 @@ func (c *Candidate) store(s *State, out changes, r Registered) (Registered, erro
 	out.put(r.Version)
 	if isNew {
 		out.put(r.Schema)
-	}
-	if id := r.Schema.ID; id > s.lastID() && id < firstTopicID {
-		out.put(&ids{format, id})
 	}
 	return r, c.checkReferences(s)
 }

@@ -61,7 +61,7 @@ func TestOnlyWholeStatesAreShown(t *testing.T) {
 	if size := fmt.Sprint(r.Cached().Size, r.Cached().tree.Len()); size != "{0 0 0 0} 0" {
 		t.Errorf("left over: %s", size)
 	}
-	_, events = machine.Apply(changes{idsKey: &ids{Format: format + 1}}.txn(r.Cached()))
+	_, events = machine.Apply(changes{Prefix + "format": v}.txn(r.Cached()))
 	oneByOne(events)
 	if _, err := r.await(t.Context(), 0); !errors.Is(err, ErrUnreadable) {
 		t.Errorf("a newer format: %v", err)

@@ -12,24 +12,18 @@ import (
 	"geminga/pkg/storage/metadata"
 )
 
-// idsAfterBackup is more schemas than are registered between a backup and the loss of its cluster. Clients that outlive both
-// remember their ids, which must not be given to others.
-const idsAfterBackup = 1_000_000
-
 // AddNewer adds to the records of a backup what was registered while the ends of its topics were taken.
 func AddNewer(ctx context.Context, meta *metastore.Store, records map[string][]byte) error {
 	items, err := meta.List(ctx, Prefix)
 	count, _ := strconv.Atoi(string(records[countKey])) // it is absent at first
 	for _, item := range items {                        // schemas come before versions
-		if item.Key == countKey || records[item.Key] != nil && item.Key != idsKey {
+		if item.Key == countKey || records[item.Key] != nil {
 			continue
 		}
 		if v, ok := decode(item.Key, item.Value).(*Version); ok && records[(&Schema{ID: v.ID}).key()] == nil {
 			continue
 		}
-		if records[item.Key] == nil {
-			count++
-		}
+		count++
 		records[item.Key], records[countKey] = item.Value, []byte(strconv.Itoa(count))
 	}
 	return err
@@ -71,13 +65,6 @@ func PlanRestore(
 		}
 	}
 	p.flush()
-	if last := p.backup.lastID(); len(p.Txns) > 0 && last > p.cluster.lastID() {
-		rest := p.Txns
-		p.Txns = nil
-		p.add(&ids{format, min(last+idsAfterBackup, firstTopicID-1)})
-		p.flush()
-		p.Txns = append(p.Txns, rest...)
-	}
 	return p, p.cluster.checkReadable()
 }
 

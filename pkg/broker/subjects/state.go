@@ -151,8 +151,6 @@ func (s *State) InForce(subject string) Settings {
 	}
 }
 
-func (s *State) lastID() int32 { return cmp.Or(at[*ids](s, place{text: idsKey}), &ids{}).Last }
-
 func (s *State) checkReadable() error {
 	if key := first(from[unreadable](s, place{index: unreadableRecords}, strings.HasPrefix)); key != "" {
 		return fmt.Errorf("%w: %s", ErrUnreadable, key)

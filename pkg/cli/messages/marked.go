@@ -17,9 +17,7 @@ func (p *printer) decodeMarked(ctx context.Context, m *client.Message, c *conten
 	if p.marked.Get == nil {
 		p.marked.Get = p.registered
 	}
-	part := schemacodec.Candidate{
-		Payload: c.key, Header: schemaid.KeyHeader, Properties: m.PropertyList, Replicated: m.ReplicatedFrom != "",
-	}
+	part := schemacodec.Candidate{Payload: c.key, Header: schemaid.KeyHeader, Properties: m.PropertyList}
 	key, err := p.marked.Decode(ctx, part)
 	if key != nil && key.Fault == nil {
 		c.key = key.JSON

@@ -2,6 +2,8 @@ package schemaregistry
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,18 +18,31 @@ import (
 	"geminga/pkg/testkit/brokertest"
 )
 
-// runScript takes lines of "METHOD PATH [BODY] -> CODE [part of the answer]". Two brokers take turns.
+var chosenID = regexp.MustCompile(`\b1\d{9}\b`)
+
+// runScript takes lines of "METHOD PATH [BODY] -> CODE [part of the answer]". Two brokers take turns. The ids that the
+// registry chooses stand there as 1, 2 and so on, in the order in which it has first answered them.
 func runScript(t *testing.T, script string) {
 	t.Helper()
 	first := start(t)
 	brokers := []*site{first, first.another()}
 	script = strings.NewReplacer("INT", `"schema":"\"int\""`, "LONG", `"schema":"\"long\""`, "TEXT", `"schema":"\"string\""`).
 		Replace(script)
+	var ids []string
 	for i, line := range strings.Split(strings.TrimSpace(script), "\n") {
 		request, want, _ := strings.Cut(strings.TrimSpace(line), " -> ")
 		words := append(strings.SplitN(request, " ", 3), "")
 		wantCode, wantPart, _ := strings.Cut(want, " ")
-		code, answer := brokers[i%2].call(words[0], words[1], words[2])
+		for n, id := range ids {
+			words[1] = strings.Replace(words[1], fmt.Sprint("/ids/", n+1), "/ids/="+id, 1)
+		}
+		code, answer := brokers[i%2].call(words[0], strings.Replace(words[1], "/ids/=", "/ids/", 1), words[2])
+		answer = chosenID.ReplaceAllStringFunc(answer, func(id string) string {
+			if !slices.Contains(ids, id) {
+				ids = append(ids, id)
+			}
+			return fmt.Sprint(slices.Index(ids, id) + 1)
+		})
 		if fmt.Sprint(code) != wantCode || !strings.Contains(answer, wantPart) {
 			t.Errorf("%s: got %s", line, answer)
 		}
@@ -101,7 +116,7 @@ func TestDeleting(t *testing.T) {
 		GET /subjects?deleted=true -> 200 ["twin"]
 		GET /schemas/ids/1 -> 40403
 		GET /schemas/ids/2 -> 200
-		POST /subjects/s/versions {INT} -> 200 "version":1,"id":4,`)
+		POST /subjects/s/versions {INT} -> 200 "version":1,"id":1,`)
 }
 
 func TestModesAndLevels(t *testing.T) {
@@ -134,7 +149,7 @@ func TestModesAndLevels(t *testing.T) {
 		POST /subjects/s/versions {LONG} -> 40901 cannot read what it writes
 		DELETE /config/s -> 200 FULL
 		GET /config/s?defaultToGlobal=true -> 200 BACKWARD
-		POST /subjects/s/versions {LONG} -> 200 "version":6,"id":71,`)
+		POST /subjects/s/versions {LONG} -> 200 "version":6,"id":1,`)
 }
 
 func TestBrokersAgreeWhileCommitsGetNoAnswer(t *testing.T) {
@@ -155,12 +170,25 @@ func TestBrokersAgreeWhileCommitsGetNoAnswer(t *testing.T) {
 	expect(t, "schemas", first.bridge.Subjects.Cached().Size.Schemas, 12)
 }
 
+func TestAnIDMeansTheSameInEveryCluster(t *testing.T) {
+	east, west := start(t), start(t)
+	west.register("first", "", point3)
+	expect(t, "one schema", east.register("a", "", point).ID, west.register("b", "", point).ID)
+	expect(t, "the id that stored records have", east.register("int", "", `"int"`).ID, 1254765322)
+	east.register("inner", "", point)
+	west.register("inner", "", point3)
+	outer := func(s *site) int32 {
+		return s.register("outer", "", `["null","P"]`, subjects.Reference{Name: "P", Subject: "inner", Version: 1}).ID
+	}
+	expect(t, "one text with other references has one id", outer(east) == outer(west), false)
+}
+
 func TestClientsStartWithoutTheMetadata(t *testing.T) {
 	s := start(t)
-	s.register("t-value", "", `"int"`)
+	id := s.register("t-value", "", `"int"`).ID
 	s.cluster.FailNext(bookietest.Get, 1000, ledger.ErrUnknown)
-	expect(t, "the known id", s.register("t-value", "", `"int"`).ID, 1)
-	s.wants(200, "GET", "/schemas/ids/1", "")
+	expect(t, "the known id", s.register("t-value", "", `"int"`).ID, id)
+	s.wants(200, "GET", fmt.Sprint("/schemas/ids/", id), "")
 	s.wants(200, "GET", "/subjects/t-value/versions/latest", "")
 	s.wants(codeUnavailable, "GET", "/schemas/ids/2", "")
 	s.wants(codeUnavailable, "GET", "/subjects/other/versions/latest", "")
@@ -192,7 +220,7 @@ func TestEachRouteAsEachRole(t *testing.T) {
 		for _, role := range roles {
 			s.role, allowed = "root", allowed || role == least
 			subject, request := fmt.Sprint("secret", n, role, "-value"), body("", `"int"`)
-			guid := s.register(subject, "", `"int"`).GUID.String()
+			known := s.register(subject, "", `"int"`)
 			for _, setting := range [][2]string{{"config", `{"compatibility":"NONE"}`}, {"mode", `{"mode":"READWRITE"}`}} {
 				s.wants(200, "PUT", "/"+setting[0]+"/"+subject, setting[1])
 				if strings.HasPrefix(r.path, setting[0]) {
@@ -202,7 +230,8 @@ func TestEachRouteAsEachRole(t *testing.T) {
 			if least == "producer" {
 				request = body("", `"long"`)
 			}
-			path := strings.NewReplacer("{subject}", subject, "{version}", "1", "{id}", "1", "{guid}", guid).Replace(r.path)
+			path := strings.NewReplacer("{subject}", subject, "{version}", "1", "{id}", fmt.Sprint(known.ID),
+				"{guid}", known.GUID.String()).Replace(r.path)
 			s.role = role
 			code, answer := s.call(r.method, "/"+path, request)
 			want := map[bool]int{true: 200, false: 40301}[allowed]

@@ -165,7 +165,7 @@ func TestPulsarReadsAvroRecords(t *testing.T) {
 		expect(t, what+" among others", s.pulsarReads(own, old, r, fresh), asOld+" fails "+asFresh)
 	}
 	replicated := converted(kafkabatch.Stamp{Origin: []byte("\x2a\x04west")}, old, byHeader)
-	expect(t, "from another cluster", s.pulsarReadsEntry(own, replicated), "fails "+asOld)
+	expect(t, "from another cluster", s.pulsarReadsEntry(own, replicated), asOld+" "+asOld)
 	off := start(t, func(o *brokertest.Options) { o.Schemas.Registry.Enabled = false })
 	for _, text := range []string{point, record("P", "d:double"), record("P", "b:boolean"), record("P", "f:float", "s:string")} {
 		expect(t, "without a registry, "+text, off.pulsarReads(avroOf(text), old), fails)
@@ -265,11 +265,11 @@ func TestKafkaReadsAvroMessages(t *testing.T) {
 	s := off.another()
 	must(s.declare(avroOf(point3)))
 	expect(t, "a topic from before the registry", s.kafkaReads(0, []byte{84, 14}), "bare")
-	s.register("t-value", "", point3)
+	id := s.register("t-value", "", point3).ID
 	expect(t, "once it has a subject", s.kafkaReads(0, []byte{84, 14}), `{"x":42,"y":7}`)
 	s.shows("/subjects/t-value/versions", "[1]")
 	expect(t, "no version", s.kafkaReads(kafkabatch.NoVersion, []byte{84, 14}), `{"x":42,"y":7}`)
-	expect(t, "marked already", s.kafkaReads(kafkabatch.NoVersion, []byte{0, 0, 0, 0, 1, 2, 2, 2}), `{"z":1,"x":1,"y":1}`)
+	expect(t, "marked already", s.kafkaReads(kafkabatch.NoVersion, append(schemaid.Prefix(id, nil), 2, 2, 2)), `{"z":1,"x":1,"y":1}`)
 	expect(t, "not of its version", s.kafkaReads(0, []byte{2, 4, 6}), "bare")
 	swapped := must(s.declare(avroOf(record("P", "y:int", "x:int"))))
 	expect(t, "no version, and two that fit", s.kafkaReads(kafkabatch.NoVersion, []byte{84, 14}), "bare")
@@ -280,7 +280,7 @@ func TestEachSideKeepsTheOthersRule(t *testing.T) {
 	s := start(t)
 	must(s.declare(avroOf(point)))
 	s.wants(40901, "POST", "/subjects/t-value/versions", body("", record("P", "x:int"))) // BACKWARD, but not FULL
-	expect(t, "the first id of a client", s.register("t-value", "", point3).ID, 1)
+	s.register("t-value", "", point3)
 	_, err := s.declare(avroOf(record("Renamed", "x:int", "y:int")))
 	expect(t, "a change that only Pulsar allows", errors.Is(err, schema.ErrIncompatible), true)
 }

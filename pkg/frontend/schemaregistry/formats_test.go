@@ -74,10 +74,11 @@ func TestOneSchemaInManySpellings(t *testing.T) {
 	s := start(t)
 	printed := `{"type":"record","name":"R","namespace":"a","fields":[{"name":"x","type":` + record("S") +
 		`},{"name":"y","type":"S"}]}`
-	expect(t, "printed", s.register("avro", "", "\ufeff"+record("a.R", "x:"+record("a.S"), "y:a.S")+"\r\n").Text, printed)
-	expect(t, "the id", s.register("avro", "", printed).ID, 1)
+	first := s.register("avro", "", "\ufeff"+record("a.R", "x:"+record("a.S"), "y:a.S")+"\r\n")
+	expect(t, "printed", first.Text, printed)
+	expect(t, "the id", s.register("avro", "", printed).ID, first.ID)
 	s.register("outer", "", record("b.O", "s:a.S", "r:a.R"), subjects.Reference{Name: "a.R", Subject: "avro", Version: -1})
-	s.register("inlined", "", s.wants(200, "GET", "/schemas/ids/2/schema?format=resolved", ""))
+	s.register("inlined", "", s.wants(200, "GET", "/subjects/outer/versions/1/schema?format=resolved", ""))
 
 	imported := subjects.Reference{Name: "dir/item.proto", Subject: "dir/item.proto", Version: 1}
 	s.register(imported.Subject, "PROTOBUF", proto3+"message Item {}")
@@ -91,8 +92,10 @@ func TestOneSchemaInManySpellings(t *testing.T) {
 	expect(t, "the descriptor's id", s.register("text", "PROTOBUF", serialized, imported).ID, source.ID)
 	other := start(t)
 	other.register(imported.Subject, "PROTOBUF", proto3+"message Item {}")
-	expect(t, "the answer to a descriptor", other.register("d", "PROTOBUF", serialized, imported).Text, serialized)
-	s.wants(200, "POST", "/subjects/text", body("PROTOBUF", other.wants(200, "GET", "/schemas/ids/2/schema", ""), imported))
+	d := other.register("d", "PROTOBUF", serialized, imported)
+	expect(t, "the answer to a descriptor", d.Text, serialized)
+	asText := other.wants(200, "GET", fmt.Sprint("/schemas/ids/", d.ID, "/schema"), "")
+	s.wants(200, "POST", "/subjects/text", body("PROTOBUF", asText, imported))
 
 	s.register("json", "JSON", `{ "type": "string", "title": "t" }`)
 	s.wants(40403, "POST", "/subjects/json", body("JSON", `{"title":"t","type":"string"}`))

@@ -46,9 +46,8 @@ func MayBeConverted(entry []byte) bool {
 
 // Converted is a result of ToPulsar whose values can be replaced.
 type Converted struct {
-	Messages   []Message
-	Replicated bool  // it has come from another cluster
-	Fault      error // why it has a whole record batch in place of messages
+	Messages []Message
+	Fault    error // why it has a whole record batch in place of messages
 
 	entry []byte
 	meta  pulsarpb.MessageMetadata
@@ -71,7 +70,6 @@ func ParseConverted(entry []byte) *Converted {
 		len(c.meta.SchemaVersion)+len(c.meta.EncryptionKeys) > 0 {
 		return nil
 	}
-	c.Replicated = c.meta.ReplicatedFrom != nil
 	if p := c.meta.Properties; len(p) == 1 && p[0].GetKey() == UnconvertedProperty {
 		c.Fault = errors.New(p[0].GetValue())
 		return c
@@ -107,12 +105,14 @@ func (c *Converted) parseMessages(body []byte) bool {
 
 var errOutgrown = errors.New("its batch would be larger than clients accept")
 
-// Rewrite returns the entry with its changed messages and a schema version. Each message with a fault gets the value misfit.
-func (c *Converted) Rewrite(version int64, misfit []byte) []byte {
+// Rewrite returns the entry with its changed messages and a schema version. Each message with a fault gets the value misfit. whole
+// reports that there was room to keep the original values of those in a property.
+func (c *Converted) Rewrite(version int64, misfit []byte) (entry []byte, whole bool) {
 	var body []byte
 	if c.Fault == nil {
 		body = c.body(misfit, true)
-		if body == nil {
+		whole = body != nil
+		if !whole {
 			body = c.body(misfit, false)
 		}
 	}
@@ -127,7 +127,7 @@ func (c *Converted) Rewrite(version int64, misfit []byte) []byte {
 	}
 	brokerEntry := c.entry[:len(c.entry)-len(entryformat.CutBrokerEntry(c.entry))]
 	out, _ := entryformat.AppendSection(slices.Clone(brokerEntry), &c.meta, body) // the required fields were parsed
-	return out
+	return out, whole
 }
 
 // body returns nil if it is too large.

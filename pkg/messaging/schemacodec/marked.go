@@ -2,7 +2,6 @@ package schemacodec
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 
@@ -37,7 +36,6 @@ type Candidate struct {
 	Payload    []byte
 	Header     string // schemaid.KeyHeader or ValueHeader
 	Properties []*pulsarpb.KeyValue
-	Replicated bool // it comes from another cluster, which has ids of its own
 }
 
 // Unmarked is what a mark leads to.
@@ -66,10 +64,7 @@ func (m *Marked) Decode(ctx context.Context, c Candidate) (*Unmarked, error) {
 	}
 	u := &Unmarked{Type: r.Type, Fault: r.fault}
 	u.ID, _ = strconv.Atoi(r.Properties[schemaid.IDProperty])
-	switch {
-	case c.Replicated && !mark.Name.IsGUID() && r.Properties[schemaid.ImportedProperty] == "":
-		u.Fault = errors.New("it comes from another cluster, whose schemas have not been imported")
-	case u.Fault == nil:
+	if u.Fault == nil {
 		u.JSON, u.Fault = r.codec.decodeMarked(mark)
 	}
 	if u.Fault != nil {

@@ -15,11 +15,8 @@ const (
 	ValueHeader = "__value_schema_id"
 )
 
-// The properties of the schema that a Version stands for.
-const (
-	IDProperty       = "registry.id"
-	ImportedProperty = "registry.imported" // the id is that of another registry
-)
+// IDProperty has the id of the schema that a Version stands for.
+const IDProperty = "registry.id"
 
 // InProperty returns a copy of a header that has become a property, in which it may be Base64. No mark is valid Base64 itself.
 func InProperty(value []byte) []byte {

@@ -26,9 +26,7 @@ func (ds *decoders) decodeMarked(
 	if ds.off || m.Encrypted || m.SchemaVersion != nil && !m.SchemaGuessed {
 		return nil
 	}
-	c := schemacodec.Candidate{
-		Payload: raw.Key, Header: schemaid.KeyHeader, Properties: properties, Replicated: m.ReplicatedFrom != "",
-	}
+	c := schemacodec.Candidate{Payload: raw.Key, Header: schemaid.KeyHeader, Properties: properties}
 	key, err := ds.marked.Decode(ctx, c)
 	if err != nil {
 		return err
