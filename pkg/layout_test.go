@@ -40,7 +40,7 @@ var layout = map[string]rules{
 	"broker/backup/gate":     {"ledger metadata sharedlog versionedkey", false, true},
 	"broker/backup/manifest": {"archive ledger ledgerlist objectstore recordcodec", false, false},
 	"broker/backup/restore": {
-		"catalog cursor cut ledgerlist manifest metadata naming schema subjects topic txnstate", false, false,
+		"acl catalog cursor cut ledgerlist manifest metadata naming schema subjects topic txnstate", false, false,
 	},
 	"broker/tiering": {
 		"archive jobs ledger ledgerlist metadata metastore objectstore offload policy sharedlog", false, true,
@@ -63,7 +63,7 @@ var layout = map[string]rules{
 	"broker/roster":       {"lifetime metadata metastore ownership", false, true},
 	"broker/replicator": {
 		"adminclient auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming protocol " +
-			"pulsarpb refusal replication schema series serving subscription topic topicstats", true, true,
+			"pulsarpb refusal replication schema schemabridge schemaid series serving subscription topic topicstats", true, true,
 	},
 	"broker/serving": {
 		"archive auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkaimport kafkareaders " +

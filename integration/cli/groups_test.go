@@ -127,7 +127,7 @@ func testGroupsWithMembers(t *testing.T, b broker) {
 		member := b.kafkaClient(append(options, kgo.ConsumerGroup(group), kgo.ConsumeTopics("team-a"), kgo.ClientID("ann"),
 			kgo.DisableAutoCommit())...)
 		b.awaitShown(strings.Join([]string{
-			"Group " + group, "State Stable", "Protocol " + protocol, "Assignor …", "Members 1", "Lag 14",
+			"Group " + group, "State Stable", "Protocol " + protocol, "Assignor …", "Members 1", "Lag 14", "Owner -",
 			"TOPIC PARTITION START OFFSET END LAG CLIENT",
 			"public/default/team-a 0 0 3 10 7 ann", "public/default/team-a 1 0 3 10 7 ann",
 			"public/default/team-b 0 0 0 0 0 -", "public/default/team-b 1 0 0 0 0 -",
@@ -229,13 +229,19 @@ func testGroupsFromAnyBroker(t *testing.T, u user, cluster *harness.Cluster) {
 		}
 	}
 
+	// An offset in another topic neither locks the owner out nor shows to it. An admin's group on that topic stays hidden.
 	u.ok("groups", "reset", names[0], "--topic", "secret", "--to", "0", "--yes")
+	u.ok("groups", "reset", "theirs", "--topic", "secret", "--to", "0", "--yes")
 	for broker := range 2 {
-		for _, command := range []string{"show", "delete --yes", "delete --topic open --yes", "reset --topic open --to 0 --yes"} {
-			u.fails(4, "may not consume every topic", readerAt(broker, append(strings.Fields("groups "+command), names[0])...)...)
+		u.ok(readerAt(broker, "groups", "reset", names[0], "--topic", "open", "--shift", "0", "--yes")...)
+		for _, command := range [][]string{{"groups", "show", names[0]}, {"groups", "list"}} {
+			if shown := u.ok(readerAt(broker, command...)...); strings.Contains(shown, "secret") || strings.Contains(shown, "theirs") {
+				t.Errorf("the reader sees a topic that it may not consume:\n%s", shown)
+			}
 		}
-		if listed := u.ok(readerAt(broker, "groups", "list")...); strings.Contains(listed, names[0]) {
-			t.Errorf("the reader sees a group on a topic that it may not consume:\n%s", listed)
+		u.fails(4, "reader", readerAt(broker, "groups", "delete", names[0], "--topic", "secret", "--yes")...)
+		for _, command := range []string{"show", "delete --yes", "delete --topic open --yes", "reset --topic open --to 0 --yes"} {
+			u.fails(4, "may not consume every topic", readerAt(broker, append(strings.Fields("groups "+command), "theirs")...)...)
 		}
 	}
 	for i, name := range names[1:] {

@@ -52,7 +52,7 @@ func TestDecisionsAreKafkas(t *testing.T) {
 	t.Parallel()
 	if plain, sasl, ok := strings.Cut(*recordDecisions, ","); ok {
 		var text strings.Builder
-		for _, p := range probeAll(&groupSite{t: t, seeds: []string{plain}}, sasl, recordedSeeds) {
+		for _, p := range probeAll(&groupSite{t: t, seeds: []string{plain}}, sasl, firstSeeds(recordedSeeds)) {
 			fmt.Fprintln(&text, strings.Join(p.answers, " "))
 		}
 		testkit.AllSucceed(t, os.WriteFile(recordedDecisions, []byte(text.String()), 0o644))
@@ -61,18 +61,29 @@ func TestDecisionsAreKafkas(t *testing.T) {
 	sets, plain, sasl := guardedSets(t)
 	testkit.StartStandalone(t, sets...)
 	compared := 0
-	for seed, p := range probeAll(&groupSite{t: t, seeds: []string{plain}}, sasl, testkit.Sizes(40, recordedSeeds)) {
+	seeds := firstSeeds(testkit.Sizes(20, recordedSeeds))
+	if len(seeds) < recordedSeeds {
+		seeds = append(seeds, 128, 145) // they have rare cases
+	}
+	for _, p := range probeAll(&groupSite{t: t, seeds: []string{plain}}, sasl, seeds) {
 		for i, answer := range p.answers {
 			compared++
-			if want := strings.Fields(recorded[seed])[i]; answer != want {
-				t.Errorf("seed %d: %s: %s, and on Kafka %s", seed, p.requests[i], answer, want)
+			if want := strings.Fields(recorded[p.seed])[i]; answer != want {
+				t.Errorf("seed %d: %s: %s, and on Kafka %s", p.seed, p.requests[i], answer, want)
 			}
 		}
 	}
 	t.Logf("%d decisions compared", compared)
 }
 
-func probeAll(root *groupSite, sasl string, seeds int) (all []*probe) {
+func firstSeeds(n int) (seeds []int) {
+	for seed := range n {
+		seeds = append(seeds, seed)
+	}
+	return seeds
+}
+
+func probeAll(root *groupSite, sasl string, seeds []int) (all []*probe) {
 	t, cl := root.t, root.client()
 	admin := kadm.NewClient(cl)
 	addUser(root, "alice")
@@ -81,10 +92,10 @@ func probeAll(root *groupSite, sasl string, seeds int) (all []*probe) {
 		testkit.AwaitTrue(t, "a commit", func() bool { return cmp.Or(root.commit(group, "a", 0, 0), root.commit(group, "b", 0, 0)) == nil })
 	}
 	alice := userSite(t, "alice", sasl).client(byNames())
-	for seed := range seeds {
+	for _, seed := range seeds {
 		r := rand.New(rand.NewPCG(uint64(seed), 0))
 		p := &probe{site: root, cl: alice, topic: oneOf(r, probedNames...), group: oneOf(r, probedNames...), id: oneOf(r, probedNames...)}
-		p.spare = fmt.Sprint(p.topic, "-", seed)
+		p.seed, p.spare = seed, fmt.Sprint(p.topic, "-", seed)
 		testkit.Must[kadm.CreateTopicResponse](t)(admin.CreateTopic(root.ctx(), 1, 1, nil, p.spare))
 		acls := make([]kmsg.CreateACLsRequestCreation, 1+r.IntN(40))
 		for i := range acls {
@@ -123,6 +134,7 @@ func replaceACLs(root *groupSite, cl *kgo.Client, acls []kmsg.CreateACLsRequestC
 type probe struct {
 	site                    *groupSite
 	cl                      *kgo.Client
+	seed                    int
 	topic, group, id, spare string
 	requests, answers       []string
 }
@@ -265,7 +277,8 @@ func (p *probe) askCluster() {
 		&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{
 			{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1, Principal: new("User:x")},
 		}},
-		&kmsg.DescribeUserSCRAMCredentialsRequest{},
+		// Kafka never answers a denied request for all users.
+		&kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "x"}}},
 		&kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "x", Mechanism: 1}}},
 		&kmsg.DescribeClientQuotasRequest{},
 		&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{

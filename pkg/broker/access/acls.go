@@ -72,6 +72,14 @@ func denialsFirst(bindings []acl.Binding) []acl.Binding {
 	}))
 }
 
+func isDenial(b acl.Binding) bool { return b.Permission == acl.Deny }
+
+// setFormat locks older builds out for as long as there is a denial.
+func (s *Store) setFormat(ctx context.Context, format int) ([]metadata.Operation, error) {
+	cluster, err := s.meta.Get(ctx, metadata.ClusterKey)
+	return metadata.SetFormat(cluster, format), err
+}
+
 // CreateACLs stores none if one is invalid or they are too many. That a binding exists is no error.
 func (s *Store) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
 	for _, b := range bindings {
@@ -79,16 +87,19 @@ func (s *Store) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
 			return err
 		}
 	}
-	return s.change(ctx, func() (ops []metadata.Operation, _ error) {
+	return s.change(ctx, func() (ops []metadata.Operation, err error) {
 		missing, stored := denialsFirst(bindings), 0
 		s.WithACLs(func(set *acl.Set) { missing, stored = slices.DeleteFunc(missing, set.Has), set.Len() })
 		if len(missing) > 0 && stored+len(missing) > MaxRecords {
 			return nil, ErrTooMany
 		}
+		if slices.ContainsFunc(missing, isDenial) {
+			ops, err = s.setFormat(ctx, metadata.FormatWithDenials)
+		}
 		for _, b := range missing {
 			ops = append(ops, put(aclKey(b), b))
 		}
-		return ops, nil
+		return ops, err
 	})
 }
 
@@ -96,15 +107,22 @@ func (s *Store) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
 func (s *Store) DeleteACLs(ctx context.Context, bindings []acl.Binding) ([]acl.Binding, error) {
 	existed := map[acl.Binding]bool{}
 	err := s.change(ctx, func() (ops []metadata.Operation, _ error) {
-		stored := denialsFirst(bindings)
+		stored, denials := denialsFirst(bindings), 0
 		s.WithACLs(func(set *acl.Set) {
-			stored = slices.DeleteFunc(stored, func(b acl.Binding) bool { return !set.Has(b) })
+			stored, denials = slices.DeleteFunc(stored, func(b acl.Binding) bool { return !set.Has(b) }), set.Denials()
 		})
 		for _, b := range slices.Backward(stored) {
 			existed[b] = true
 			ops = append(ops, metadata.Delete(aclKey(b)))
+			if isDenial(b) {
+				denials--
+			}
 		}
-		return ops, nil
+		if denials > 0 || !s.usable.Load() {
+			return ops, nil
+		}
+		lower, err := s.setFormat(ctx, metadata.FirstFormat)
+		return append(ops, lower...), err
 	})
 	return slices.SortedFunc(maps.Keys(existed), acl.Compare), err
 }

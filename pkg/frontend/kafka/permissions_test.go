@@ -1,7 +1,9 @@
 package kafka_test
 
 import (
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"geminga/pkg/broker/access"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/scram"
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/authtest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
@@ -139,6 +142,29 @@ func TestACLsAreRefusedBeyondTheLimitAndBesideOlderBrokers(t *testing.T) {
 
 	mixed := start(t, func(o *brokertest.Options) { o.Access.OlderBrokers = func() []string { return []string{"old"} } })
 	expect(t, "beside an older broker", upsertUser(mixed.dial(), "x", 1, 4096), 44)
+}
+
+func TestOlderBuildsAreLockedOutWhileThereIsADenial(t *testing.T) {
+	r := start(t)
+	all := authtest.ACLs(t, "allow a read topic t", "deny a write topic t", "deny b write topic t")
+	format := func() int {
+		item, err := r.Metadata.Get(t.Context(), metadata.ClusterKey)
+		expect(t, "the cluster's record", err, nil)
+		var info metadata.ClusterInfo
+		json.Unmarshal(item.Value, &info)
+		return max(info.Format, 1)
+	}
+	var formats []int
+	for i := range all {
+		expect(t, "creating", r.Catalog.Access.CreateACLs(t.Context(), all[i:i+1]), nil)
+		formats = append(formats, format())
+	}
+	for i := range slices.Backward(all) {
+		_, err := r.Catalog.Access.DeleteACLs(t.Context(), all[i:i+1])
+		expect(t, "deleting", err, nil)
+		formats = append(formats, format())
+	}
+	expect(t, "the formats", fmt.Sprint(formats), "[1 2 2 2 1 1]")
 }
 
 func BenchmarkProduceAmongACLs(b *testing.B) {

@@ -36,6 +36,7 @@ type Set struct {
 	byPattern map[Pattern]*patternEntries
 	byUser    map[userKey]map[*entry]bool
 	prefixes  [maxText + 1]int // how many bindings have a prefix of each length
+	denials   int
 }
 
 type entry struct {
@@ -86,6 +87,9 @@ func (s *Set) Len() int {
 	return len(s.all)
 }
 
+// Denials returns the number of bindings that deny.
+func (s *Set) Denials() int { return s.denials }
+
 // Has reports whether the set has exactly this binding.
 func (s *Set) Has(b Binding) bool { return s.all[b] != nil }
 
@@ -135,6 +139,9 @@ func (s *Set) Remove(b Binding) {
 }
 
 func (s *Set) count(e *entry, n int) {
+	if e.Permission == Deny {
+		s.denials += n
+	}
 	if e.PatternType == Prefixed {
 		s.prefixes[len(e.Name)] += n
 	}
@@ -209,8 +216,12 @@ func (s *Set) AllowsSomeTopic(c Client, op Operation) *Binding {
 			return true
 		}
 		example := Resource{Topic, p.Name, s.home}
-		if p.PatternType == Prefixed {
-			example.Name += "\xff" // no binding has this byte, so only a Deny of the whole prefix covers the example
+		const other = "\xff" // no binding has this byte, so only a Deny of the whole pattern covers the example
+		switch {
+		case p.PatternType == Prefixed:
+			example.Name += other
+		case p.Name == Wildcard:
+			example.Name = other
 		}
 		return s.Decide(c, example, op).Permission == Allow
 	})

@@ -32,7 +32,13 @@ func (q *question) topicACL() *acl.Binding {
 			return b
 		}
 	}
-	b := acls.Decide(q.client, acl.Resource{Type: acl.Topic, Name: q.Topic.Partitioned().Local, Namespace: q.Namespace}, q.operation)
+	topic := acl.Resource{Type: acl.Topic, Name: q.Topic.Partitioned().Local, Namespace: q.Namespace}
+	if q.Need == DeleteTopic { // as in Kafka, nobody deletes a topic that it may not see
+		if b := acls.Decide(q.client, topic, acl.Describe); denies(b) {
+			return b
+		}
+	}
+	b := acls.Decide(q.client, topic, q.operation)
 	if allows(b) && (q.onlyDeny || !q.Topic.IsPersistent()) {
 		return nil
 	}

@@ -9,7 +9,26 @@ import (
 // Format is the version of all that the daemons of a cluster share: metadata records, the commands in Raft's logs, and what
 // brokers write into ledgers. A build must raise the field "format" of ClusterKey before it stores what an older one would
 // misread. A record without the field is of format 1.
-const Format = 1
+const Format = FormatWithDenials
+
+// The formats. A cluster has the lowest that its data allows, so that it can go back to an older build.
+const (
+	FirstFormat = 1
+	// FormatWithDenials has an ACL that denies something, which builds without ACLs would allow.
+	FormatWithDenials = 2
+)
+
+// SetFormat returns what gives the item of ClusterKey a format: nothing, if it has that already.
+func SetFormat(cluster Item, format int) []Operation {
+	var info ClusterInfo
+	_ = json.Unmarshal(cluster.Value, &info) // CheckFormat has seen it
+	if max(info.Format, FirstFormat) == format {
+		return nil
+	}
+	info.Format = format
+	value, _ := json.Marshal(info)
+	return []Operation{Put(ClusterKey, value)}
+}
 
 // ErrNewerFormat says that this build must not touch the cluster.
 var ErrNewerFormat = errors.New("the cluster's data was written by a newer build")

@@ -6,9 +6,10 @@ import (
 	"geminga/pkg/storage/ledger"
 )
 
-// ClusterInfo is the value of ClusterKey, written once.
+// ClusterInfo is the value of ClusterKey.
 type ClusterInfo struct {
-	ID string `json:"id"`
+	ID     string `json:"id"`
+	Format int    `json:"format,omitempty"`
 }
 
 // CreateUUID returns the transaction that gives a cluster its UUID, and fails if it has one.

@@ -3,6 +3,7 @@ package restore
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/security/acl"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -234,6 +236,9 @@ func (p *planner) addOthers([]*wholeTopic) error {
 	if !p.WithReplication {
 		known = append(known, metadata.ClustersPrefix)
 	}
+	if slices.ContainsFunc(p.below(metadata.ACLsPrefix), p.isDenial) {
+		p.write(metadata.ClusterKey, metadata.SetFormat(p.Cluster[metadata.ClusterKey], metadata.FormatWithDenials)...)
+	}
 	for _, key := range p.keys {
 		handled := slices.ContainsFunc(known, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 		if !handled && p.Cluster[key].Version == 0 {
@@ -241,6 +246,11 @@ func (p *planner) addOthers([]*wholeTopic) error {
 		}
 	}
 	return nil
+}
+
+func (p *planner) isDenial(key string) bool {
+	var b acl.Binding
+	return json.Unmarshal(p.Manifest.Records[key], &b) != nil || b.Permission == acl.Deny
 }
 
 // addLogs adds the coordinators last, since they act on topics as soon as they are loaded: first the groups, which take part in
