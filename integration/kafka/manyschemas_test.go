@@ -41,8 +41,9 @@ func TestManySchemas(t *testing.T) {
 	}
 	const versions, clients, rounds = 10, 8, 5
 	few, many := standaloneWithRegistry(t), standaloneWithRegistry(t)
+	var id int // the same in both
 	for _, s := range []*registrySite{few, many} {
-		s.register("validated-value", sr.Schema{Schema: `"string"`})
+		id = s.register("validated-value", sr.Schema{Schema: `"string"`})
 		s.geminga("topics", "create", "validated")
 		s.geminga("policies", "set", "validated", "schema-validation", "on")
 	}
@@ -64,12 +65,12 @@ func TestManySchemas(t *testing.T) {
 	began = time.Now()
 	testkit.Restart(testkit.Deadline(t, 5*time.Minute), t, many.brokers[0])
 	testkit.AwaitTrue(t, "the last schema is served", func() bool {
-		_, err := registry.SchemaByID(many.ctx(), *manySchemas+1)
+		_, err := registry.SchemaByVersion(many.ctx(), fmt.Sprint("t", *manySchemas/versions-1, "-value"), versions)
 		return err == nil
 	})
 	t.Logf("served again %v after a kill", testkit.Round(time.Since(began)))
 
-	value := withID(1, nil, append([]byte{120}, make([]byte, 60)...)...)
+	value := withID(id, nil, append([]byte{120}, make([]byte, 60)...)...)
 	for _, topic := range []string{"plain", "validated"} {
 		var rates, times [2][rounds]int
 		for round := range rounds {

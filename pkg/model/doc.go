@@ -15,6 +15,7 @@
 //	world_test.go    the broker, its crashes, and time
 //	stores_test.go   offloading, backups, and the loss of all disks
 //	imports_test.go  topics that have been moved from a Kafka
+//	schemas_test.go  values whose schema both protocols share
 //	kafka_test.go    Kafka's producers and consumers
 //	pulsar_test.go   Pulsar's
 //

@@ -46,7 +46,7 @@ func (w *world) addHistory(p *partition, s *kafkaimport.Stretch) {
 		r.key = cmp.Or(r.key, "a")
 		w.store(p, r)
 		w.learnOffset(p, r, offset)
-		records = append(records, kafkatest.Record{Offset: offset, Timestamp: 1000, Key: []byte(r.key), Value: []byte(r.value)})
+		records = append(records, kafkatest.Record{Offset: offset, Timestamp: 1000, Key: []byte(r.key), Value: w.kafkaValue(r)})
 	}
 	s.Until = first + size
 	if txn == nil {

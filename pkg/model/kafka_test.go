@@ -81,7 +81,7 @@ func (w *world) produceByKafka(p *partition, producer *kmsg.InitProducerIDRespon
 		if p.topic.compacts {
 			r.key = cmp.Or(r.key, "a")
 		}
-		k := kafkatest.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(r.value)}
+		k := kafkatest.Record{Timestamp: time.Now().UnixMilli(), Value: w.kafkaValue(r)}
 		if r.key != "" {
 			k.Key = []byte(r.key)
 		}
@@ -257,7 +257,7 @@ func (w *world) appendRecords(got []delivered, answer *kmsg.FetchResponseTopicPa
 		}
 		for _, r := range records {
 			if r.Offset >= from && (b.Attributes&kafkatest.TransactionalBit == 0 || !dropping[b.ProducerID]) {
-				got = appendWhole(got, r)
+				got = w.appendWhole(got, r)
 			}
 		}
 	}
@@ -270,9 +270,9 @@ func (w *world) appendRecords(got []delivered, answer *kmsg.FetchResponseTopicPa
 
 // appendWhole leaves out the last chunk of a message whose first one is gone. It comes with a header that says so, and counts as
 // missing.
-func appendWhole(got []delivered, r kafkatest.Record) []delivered {
+func (w *world) appendWhole(got []delivered, r kafkatest.Record) []delivered {
 	if len(r.Headers) > 0 && r.Headers[0].Key == kafkabatch.UnconvertedHeader {
 		return got
 	}
-	return append(got, delivered{string(r.Key), string(r.Value), r.Offset})
+	return append(got, delivered{string(r.Key), w.fromKafkaValue(r.Value), r.Offset})
 }

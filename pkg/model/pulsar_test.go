@@ -66,7 +66,8 @@ func (w *world) produceByPulsar(p *partition, id *txn.ID, in *transaction) {
 	default:
 		r := w.newRecord(p, in, 1)
 		w.note("produce %v to %s by Pulsar's protocol", r, p.name.Local)
-		producer.send(&pulsarpb.MessageMetadata{PartitionKey: keyOf(r)}, []byte(r.value))
+		version := w.pulsarVersion(r)
+		producer.send(&pulsarpb.MessageMetadata{PartitionKey: keyOf(r), SchemaVersion: version}, pulsarValue(version, r))
 		w.store(p, r)
 	}
 }
@@ -76,13 +77,14 @@ func (w *world) sendBatch(producer pulsarProducer, p *partition, in *transaction
 	var body []byte
 	for range 1 + w.random.IntN(3) {
 		r := w.newRecord(p, in, 1)
-		single, err := proto.Marshal(&pulsarpb.SingleMessageMetadata{PartitionKey: keyOf(r), PayloadSize: new(int32(len(r.value)))})
-		w.must(err)
-		body = append(append(binary.BigEndian.AppendUint32(body, uint32(len(single))), single...), r.value...)
 		records = append(records, r)
+		value := pulsarValue(w.pulsarVersion(records[0]), r)
+		single, err := proto.Marshal(&pulsarpb.SingleMessageMetadata{PartitionKey: keyOf(r), PayloadSize: new(int32(len(value)))})
+		w.must(err)
+		body = append(append(binary.BigEndian.AppendUint32(body, uint32(len(single))), single...), value...)
 	}
 	w.note("produce %v to %s in a batch of Pulsar's", records, p.name.Local)
-	producer.send(&pulsarpb.MessageMetadata{NumMessagesInBatch: new(int32(len(records)))}, body)
+	producer.send(&pulsarpb.MessageMetadata{NumMessagesInBatch: new(int32(len(records))), SchemaVersion: w.pulsarVersion(records[0])}, body)
 	for _, r := range records {
 		w.store(p, r)
 	}
@@ -93,11 +95,12 @@ func (w *world) sendChunks(producer pulsarProducer, p *partition) {
 	const chunks = 3
 	r, sent := w.newRecord(p, nil, chunks), uint64(time.Now().UnixMilli())
 	w.note("produce %v to %s in chunks", r, p.name.Local)
-	for i, size := 0, len(r.value)/chunks; i < chunks; i++ {
+	value := pulsarValue(w.pulsarVersion(r), r)
+	for i := range chunks {
 		producer.send(&pulsarpb.MessageMetadata{
-			PartitionKey: keyOf(r), PublishTime: &sent, Uuid: new(r.value[:size]),
-			ChunkId: new(int32(i)), NumChunksFromMsg: new(int32(chunks)), TotalChunkMsgSize: new(int32(len(r.value))),
-		}, []byte(r.value[i*size:][:size]))
+			PartitionKey: keyOf(r), PublishTime: &sent, Uuid: &r.value, SchemaVersion: w.pulsarVersion(r),
+			ChunkId: new(int32(i)), NumChunksFromMsg: new(int32(chunks)), TotalChunkMsgSize: new(int32(len(value))),
+		}, value[i*len(value)/chunks:(i+1)*len(value)/chunks])
 		if i < chunks-1 && w.oneIn(2) {
 			other := pulsarProducer{w.dialPulsar(), w, nil}
 			other.Producer(p.name.String(), 1, "")
@@ -165,7 +168,7 @@ type pulsarEntry struct {
 func (w *world) readByPulsar(t *topic, r *reader) {
 	for _, p := range t.partitions {
 		at, c := r.places[p.index], w.dialPulsar()
-		c.Subscribe(brokertest.Subscribing{Topic: p.name.String(), Name: r.name, Id: 1})
+		c.Subscribe(brokertest.Subscribing{Topic: p.name.String(), Name: r.name, Id: 1, Schema: w.consumerSchema()})
 		if !at.holds {
 			at.beginHolding(p, nil)
 			w.applyRules()
@@ -216,6 +219,7 @@ func (w *world) receiveAll(c *brokertest.Peer) (entries []pulsarEntry) {
 			e.ids = append(e.ids, cmd.Message.MessageId)
 			e.messages[0].value += string(section.Body)
 			if len(e.ids) == int(meta.Chunks) {
+				e.messages[0].value = w.fromPulsarValue(meta.SchemaVersion, []byte(e.messages[0].value))
 				entries = append(entries, *e)
 			}
 		}
@@ -226,14 +230,15 @@ func (w *world) unpack(meta *entryformat.Metadata, body []byte) (messages []deli
 	body, err := entryformat.Decompress(meta.Compression, body, meta.UncompressedSize)
 	w.must(err)
 	if !meta.Batch {
-		return []delivered{{string(meta.PartitionKey), string(body), -1}}
+		return []delivered{{string(meta.PartitionKey), w.fromPulsarValue(meta.SchemaVersion, body), -1}}
 	}
 	for range meta.NumMessages {
 		var single pulsarpb.SingleMessageMetadata
 		start := 4 + int(binary.BigEndian.Uint32(body))
 		w.must(proto.Unmarshal(body[4:start], &single))
 		end := start + int(single.GetPayloadSize())
-		messages, body = append(messages, delivered{single.GetPartitionKey(), string(body[start:end]), -1}), body[end:]
+		value := w.fromPulsarValue(meta.SchemaVersion, body[start:end])
+		messages, body = append(messages, delivered{single.GetPartitionKey(), value, -1}), body[end:]
 	}
 	return messages
 }

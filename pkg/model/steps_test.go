@@ -87,6 +87,7 @@ func (w *world) createTopic() {
 		})
 	}
 	w.topics = append(w.topics, t)
+	w.registerSchemas(t)
 	if t.byKafka {
 		w.createByKafka(t)
 		if w.oneIn(2) {

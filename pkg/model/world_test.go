@@ -63,6 +63,9 @@ type world struct {
 	objects    storetest.Store
 	offloading offload.Defaults
 
+	typed bool
+	marks [2][]byte // of avroVersions
+
 	brokerKeepsForEver bool
 	namespaceRetention time.Duration // 0: none
 	topics             []*topic
@@ -71,7 +74,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
-	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now()}
+	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now(), typed: seed%2 == 1}
 	t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // until what a crash has left waiting gives up
 	w.newBookies()
 	w.chooseOffloading()
@@ -122,6 +125,7 @@ func (w *world) start(listener bool) {
 		o.Bookies, o.Store, o.Watch, o.LastEntry = w.client, w.client, w.client.Watch, w.client.LastEntry
 		o.Tiering, o.Backup.Retention, o.Backup.CollectInterval = w.tiering(), day, 2*time.Hour
 		o.Standalone, o.Transactions.Enabled, o.Cache.CopyEntries = true, true, true
+		o.Schemas.Registry.Enabled, o.Schemas.Registry.Namespace = w.typed, namespace
 		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime, o.Ledger.RetentionCheckInterval = 3, time.Nanosecond, check
 		o.Rules.DeleteInactive, o.Rules.InactiveCheck, o.Rules.SweepInterval = true, check, check
 		o.Compaction.Check, o.Compaction.KeepTombstones = check, day

@@ -73,7 +73,8 @@ func (j job) round(ctx context.Context, dir, settingsFile string, creds *harness
 	}
 	if o.KafkaPorts {
 		env = append(env, "KAFKA_BROKERS="+servers.KafkaBrokers("PLAINTEXT"),
-			"KAFKA_SSL_BROKERS="+servers.KafkaBrokers("SSL"), "KAFKA_SASL_SSL_BROKERS="+servers.KafkaBrokers("SASL_SSL"))
+			"KAFKA_SSL_BROKERS="+servers.KafkaBrokers("SSL"), "KAFKA_SASL_SSL_BROKERS="+servers.KafkaBrokers("SASL_SSL"),
+			"KAFKA_SASL_PLAINTEXT_BROKERS="+servers.KafkaBrokers("SASL_PLAINTEXT"))
 	}
 	var topics []string
 	if mixed {

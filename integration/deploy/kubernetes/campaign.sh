@@ -15,7 +15,7 @@ shift
 cd "$(dirname "$0")"
 from=${FROM:-65059df}
 work=$bin/_kubernetes
-export CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false'
+export CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false -gcflags=all=-dwarf=false'
 
 # image NAME TAG PROGRAM [TOOL] writes what deploy/docker/NAME.Dockerfile builds, less the public CAs, without needing Docker.
 image() {

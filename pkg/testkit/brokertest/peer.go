@@ -306,6 +306,7 @@ type Subscribing struct {
 	Id          uint64
 	Latest      bool
 	Transient   bool
+	Schema      *pulsarpb.Schema
 }
 
 func (s Subscribing) Command(request *uint64) *pulsarpb.BaseCommand {
@@ -317,7 +318,7 @@ func (s Subscribing) Command(request *uint64) *pulsarpb.BaseCommand {
 		Type: pulsarpb.BaseCommand_SUBSCRIBE.Enum(),
 		Subscribe: &pulsarpb.CommandSubscribe{
 			Topic: &s.Topic, Subscription: &s.Name, SubType: s.Kind.Enum(), ConsumerId: &s.Id, RequestId: request,
-			InitialPosition: position.Enum(), Durable: proto.Bool(!s.Transient),
+			InitialPosition: position.Enum(), Durable: proto.Bool(!s.Transient), Schema: s.Schema,
 		},
 	}
 }
