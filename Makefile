@@ -104,27 +104,28 @@ $(BIN)/nfpm-$(NFPM)/nfpm:
 .PHONY: test lint browser client-suite clients clients-fast containers alerts
 
 # Clusters mostly wait, so each part with clusters runs beside parts that compute.
-test: $(addprefix test.,$(WHAT)) ## the parts unit, gen and protocols; or the part that WHAT names. .ci/run runs them all
+test: $(addprefix test.,$(WHAT)) ## the parts unit and protocols; or the part that WHAT names. .ci/run runs them all
 ifeq ($(WHAT),)
 	@echo '== Building the daemons'
 	$(MAKE) build PGO=off
 	@echo '== Running the unit tests, and real clients against real processes; a package prints one line when it has ended'
-	$(MAKE) -j2 -o build test.protocols test.gen test.unit
-	@echo '== Passed. make test WHAT=slow adds clusters under faults, and the race detector'
+	$(MAKE) -j2 -o build test.protocols test.unit
+	@echo '== Passed. make test WHAT=slow adds clusters under faults, the race detector and the tests of allocations'
 endif
 
-test.slow: build ## the parts clusters, bookie and race
-	$(MAKE) -j2 -o build test.clusters test.race test.bookie
+test.slow: build ## the parts clusters, race, bookie, allocations and gen
+	$(MAKE) -j2 -o build test.clusters test.race test.bookie test.allocations test.gen
 
 test.gen: ## rpc/ matches the .proto files
 	$(call tool,gen) -check
 
-# The invariants allocate, so the tests of allocations run once more without them.
-ALLOCATIONS := ^Test(\w*Alloc|Assert|Goroutine\b)
 test.unit: ## the unit tests, with invariants
 	$(UNIT) -tags invariants $$($(GO) list ./... | grep -vx geminga/pkg/storage/bookie)
+	$(AS_BUILD) $(GO) test -C tools -vet=off ./mutate
+
+ALLOCATIONS := ^Test(\w*Alloc|Assert|Goroutine\b)
+test.allocations: ## the tests of allocations once more without invariants, which allocate
 	$(UNIT) -run '$(ALLOCATIONS)' $(sort $(dir $(shell grep -rlE '$(subst ^,^func ,$(ALLOCATIONS))' ./pkg)))
-	$(AS_BUILD) $(GO) test -C tools ./mutate
 
 test.bookie: ## clusters of bookies in one process, with invariants
 	$(UNIT) -tags invariants ./pkg/storage/bookie
