@@ -102,8 +102,8 @@ func TestAPulsarGetsRecordsWithVersionsInPlaceOfIDs(t *testing.T) {
 		send(append(old, i&^1, 2))
 		send(append(old, i&^1, 4), append(fresh, 6, i&^1, 8))
 		east.publish("bare")
-		want = append(want, fmt.Sprint("2 fields: ", []byte{i &^ 1, 2}), fmt.Sprint("3 fields: ", []byte{0, i &^ 1, 4}),
-			fmt.Sprint("3 fields: ", []byte{6, i &^ 1, 8}), "bare")
+		want = append(want, fmt.Sprintf("2 fields: [%d 2]", i&^1), fmt.Sprintf("3 fields: [0 %d 4]", i&^1),
+			fmt.Sprintf("3 fields: [6 %d 8]", i&^1), "bare")
 	}
 	send(number)
 	want = append(want, "undecodable "+base64.StdEncoding.EncodeToString(number))
@@ -118,7 +118,7 @@ func TestAPulsarGetsRecordsWithVersionsInPlaceOfIDs(t *testing.T) {
 		case err != nil:
 			got = append(got, string(m.Payload))
 		default:
-			got = append(got, fmt.Sprint(map[string]int{pointXY: 2, pointZXY: 3}[string(s.Data)], " fields: ", m.Payload))
+			got = append(got, fmt.Sprintf("%d fields: %v", map[string]int{pointXY: 2, pointZXY: 3}[string(s.Data)], m.Payload))
 		}
 	}
 	if !slices.Equal(got, want) {

@@ -116,7 +116,20 @@ func (r *replicator) advance() {
 		}
 	case r.markers.awaitLog(s):
 		r.identify(s)
-	case !r.paused || s.inFlight() > 0:
+	case r.paused && s.inFlight() == 0:
+		r.endPause(s)
+	}
+	r.sendMarkers()
+	if n := r.delivered; n >= permits/2 {
+		r.delivered = 0
+		r.consumer.Flow(uint32(n))
+	}
+	r.consumer.Resume()
+}
+
+// endPause removes the next cause of the pause, and rewinds when there is none.
+func (r *replicator) endPause(s *session) {
+	switch {
 	case r.kafka && !s.announcedKafka:
 		r.disconnect()
 		r.connect()
@@ -130,12 +143,6 @@ func (r *replicator) advance() {
 		r.paused = false
 		r.consumer.Redeliver(nil)
 	}
-	r.sendMarkers()
-	if n := r.delivered; n >= permits/2 {
-		r.delivered = 0
-		r.consumer.Flow(uint32(n))
-	}
-	r.consumer.Resume()
 }
 
 func (r *replicator) needsSession() bool { return r.paused || r.expected || r.markers.len() > 0 }
@@ -192,11 +199,7 @@ func (r *replicator) send(at ledger.Position, entry []byte) bool {
 	s := r.session
 	if section.Parse(entry) != nil || meta.Parse(section.Metadata) != nil ||
 		!replication.IsFor(r.peer.name, &meta, section.Metadata) {
-		if s != nil && s.inFlight() > 0 {
-			s.sent[len(s.sent)-1].through = at
-		} else {
-			r.skipped = at
-		}
+		r.skip(at)
 		return true
 	}
 	if s == nil {
@@ -225,6 +228,15 @@ func (r *replicator) send(at ledger.Position, entry []byte) bool {
 		r.fail(err, false)
 	}
 	return err == nil
+}
+
+// skip lets an entry that needs no sending be acknowledged with those before it.
+func (r *replicator) skip(at ledger.Position) {
+	if s := r.session; s != nil && s.inFlight() > 0 {
+		s.sent[len(s.sent)-1].through = at
+	} else {
+		r.skipped = at
+	}
 }
 
 // Room implements topic.Sink.

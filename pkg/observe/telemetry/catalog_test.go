@@ -173,6 +173,7 @@ func catalog(t *testing.T) []catalogSection {
 		_, err = restproducer.New(nil, p)
 		succeeds(t, err)
 		_, err = roster.New(roster.Env{Live: func() []ownership.Member { return []ownership.Member{{ID: "b"}} }, MeterProvider: p})
+		succeeds(t, err)
 		bridge := schemabridge.New(schemabridge.Options{}, nil, schema.NewRegistry(nil), nil)
 		_, err = schemaregistry.New(schemaregistry.Options{Bridge: bridge, MeterProvider: p})
 		succeeds(t, err)

@@ -19,7 +19,7 @@ const (
 	Consumer Key = "consumer_byte_rate"
 )
 
-// Default, in an Entity, stands for each user or client id that has no quota of its own. Kafka's tools print it so.
+// Default stands in an Entity for each user or client id that has no quota of its own. Kafka's tools print it so.
 const Default = "<default>"
 
 const maxName = 1000
