@@ -76,6 +76,7 @@ check_connect() {
 		{config,offset,status}.storage.replication.factor=1 >"$TMPDIR/worker.properties"
 	[ -z "${LOGIN:-}" ] || sed 'p; s/^/producer./p; s/^producer/consumer/' "$LOGIN" >>"$TMPDIR/worker.properties"
 	seq 1 3 >"$TMPDIR/in"
+	rm -f "$TMPDIR/out"
 	start_worker
 	check_eventually connect/start '^\[\]' connect connectors
 	check connect/source '"name"' connect connectors '{"name":"in","config":{"connector.class":"'$files'SourceConnector","file":"'"$TMPDIR/in"'","topic":"'"$t"'"}}'
