@@ -30,11 +30,10 @@ func (t *Translator) Concerns(entry []byte) bool {
 		return false
 	}
 	c, s := kafkabatch.ParseConverted(entry), t.bridge.Subjects.Cached()
-	hasSubject := newest(s, t.names) != nil
-	return c != nil && slices.ContainsFunc(c.Messages, func(m kafkabatch.Message) bool {
+	return c != nil && (newest(s, t.names) != nil || slices.ContainsFunc(c.Messages, func(m kafkabatch.Message) bool {
 		mark, marked := schemaid.Find(m.SchemaHeader, m.Value)
-		return marked && (hasSubject || subjects.MayBeOurs(mark.Name) || s.Schema(mark.Name) != nil)
-	})
+		return marked && (subjects.MayBeOurs(mark.Name) || s.Schema(mark.Name) != nil)
+	}))
 }
 
 // IDsOf returns the ids in the subjects of a topic's keys and values. It does not block.

@@ -25,9 +25,9 @@ type Translator struct {
 	writers map[writerKey]*writer
 	files   map[*subjects.Schema][][]int // the paths of their messages
 
-	state             *subjects.State
-	isFresh, reloaded bool // in this call of Translate
-	path              []int
+	state                         *subjects.State
+	isFresh, reloaded, hasSubject bool // in this call of Translate
+	path                          []int
 }
 
 // NewTranslator returns nil for a consumer that takes values as bytes, text or numbers. It does not block.
@@ -47,10 +47,14 @@ func isStructured(t schema.Type) bool {
 func (t *Translator) Translate(ctx context.Context, entries [][]byte) ([][]byte, error) {
 	t.state, t.isFresh, t.reloaded = t.bridge.Subjects.Cached(), !t.bridge.Active(), false
 	defer func() { t.state = nil }()
+	if t.names == nil {
+		t.names = t.bridge.Subjects.ValueSubjects(wholeTopic(t.id))
+	}
+	t.hasSubject = newest(t.state, t.names) != nil
 	out := make([][]byte, len(entries))
 	for i, entry := range entries {
 		c := kafkabatch.ParseConverted(entry)
-		if c == nil || c.Fault == nil && !slices.ContainsFunc(c.Messages, t.mayBeMarked) {
+		if c == nil || c.Fault == nil && !t.hasSubject && !slices.ContainsFunc(c.Messages, t.mayBeMarked) {
 			continue
 		}
 		err := t.prepare(ctx)
@@ -74,9 +78,6 @@ func (t *Translator) mayBeMarked(m kafkabatch.Message) bool {
 }
 
 func (t *Translator) prepare(ctx context.Context) error {
-	if t.names == nil {
-		t.names = t.bridge.Subjects.ValueSubjects(wholeTopic(t.id))
-	}
 	err := t.refresh(ctx)
 	switch {
 	case err != nil:
@@ -113,6 +114,8 @@ func (t *Translator) translate(ctx context.Context, c *kafkabatch.Converted) (_ 
 			err = t.refusePair(ctx, m)
 		} else if mark, ok := schemaid.Find(m.SchemaHeader, m.Value); ok && m.Value != nil {
 			writers[i], err = t.unmark(ctx, m, mark)
+		} else {
+			t.checkBare(m)
 		}
 		if err != nil {
 			return nil, err
@@ -141,6 +144,15 @@ func (t *Translator) schemaNamed(ctx context.Context, name schemaid.Name) (_ *su
 	}
 	t.isFresh = true
 	return t.state.Schema(name), nil
+}
+
+var errNoAvro = errors.New("the record names no schema, and is no value of the consumer's or of the topic's newest")
+
+// checkBare is for a record without a mark. On a topic without a subject, applications have their own agreement about those.
+func (t *Translator) checkBare(m *kafkabatch.Message) {
+	if t.hasSubject && m.Value != nil && t.own.misfits(m.Value) && !t.isBareAvro(m.Value) {
+		m.Fault = errNoAvro
+	}
 }
 
 var errPair = errors.New("its key or value names a schema of the registry, which a KEY_VALUE schema cannot read")

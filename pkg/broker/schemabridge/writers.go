@@ -1,6 +1,7 @@
 package schemabridge
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -100,7 +101,7 @@ func (t *Translator) checkReadable(written *form) error {
 	case written.message != own.message:
 		return fmt.Errorf("the message %s is not %s", written.message, own.message)
 	case own.avro != nil && written.avro != nil:
-		return own.avro.Reads(written.avro)
+		return cmp.Or(own.avro.Reads(written.avro), own.codec.CheckUnits(written.codec))
 	}
 	return nil
 }

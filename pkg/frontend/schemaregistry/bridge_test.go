@@ -158,6 +158,7 @@ func TestPulsarReadsAvroRecords(t *testing.T) {
 	for what, r := range map[string]kafkatest.Record{
 		"an unknown id":           marked(described{ID: 99, Content: v1.Content}, `{"x":42,"y":7}`),
 		"another registry's id":   marked(described{ID: v1.ID, Content: v2.Content}, asFresh),
+		"plain text":              {Value: []byte(`{"x":5,"y":6}`)},
 		"an unreadable schema":    marked(s.register("Q", "", record("P", "q:int")), `{"q":1}`),
 		"a schema of other types": {Value: append(schemaid.Prefix(s.register("J", "JSON", "{}").ID, nil), "{}"...)},
 	} {
@@ -170,6 +171,16 @@ func TestPulsarReadsAvroRecords(t *testing.T) {
 	for _, text := range []string{point, record("P", "d:double"), record("P", "b:boolean"), record("P", "f:float", "s:string")} {
 		expect(t, "without a registry, "+text, off.pulsarReads(avroOf(text), old), fails)
 	}
+}
+
+func TestATimeInAnotherUnitFails(t *testing.T) {
+	s := start(t)
+	in := func(unit string) string { return record("T", `t:{"type":"long","logicalType":"timestamp-`+unit+`"}`) }
+	millis, micros := marked(s.register("t-value", "", in("millis")), `{"t":0}`), marked(s.register("t-value", "", in("micros")), `{"t":0}`)
+	const epoch = `{"t":"1970-01-01T00:00:00Z"}`
+	expect(t, "alone", s.pulsarReads(avroOf(in("micros")), millis), fails)
+	expect(t, "in one batch", s.pulsarReads(avroOf(in("micros")), millis, micros), "fails "+epoch)
+	expect(t, "the other way round", s.pulsarReads(avroOf(in("millis")), millis, micros), epoch+" fails")
 }
 
 // Whatever the schemas in a batch, a consumer gets what Avro's rules give it, or an error.

@@ -1,6 +1,7 @@
 package schemaregistry
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,7 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
+
 	"geminga/pkg/broker/subjects"
+	"geminga/pkg/messaging/protofile"
 )
 
 func TestCompatibility(t *testing.T) {
@@ -145,4 +150,18 @@ func TestMalformedAndOversizedSchemas(t *testing.T) {
 	s.wants(413, "POST", "/subjects/s/versions", strings.Repeat(" ", maxBody+1))
 	s.wants(42208, "POST", "/subjects/a%00/versions", body("", `"int"`))
 	s.shows("/subjects", "[]")
+}
+
+func TestADescriptorFromGeneratedCodeHasNoJSONNames(t *testing.T) {
+	s := start(t)
+	text := proto3 + "message M { string a_b = 1; map<string, int32> c = 2; message N { int32 x = 1; int32 y = 2; } }"
+	var file descriptorpb.FileDescriptorProto
+	proto.Unmarshal(must(base64.StdEncoding.DecodeString(must(protofile.Compile("m.proto", text, nil)).Serialized())), &file)
+	for _, m := range append(file.MessageType, file.MessageType[0].NestedType...) {
+		for _, field := range m.Field {
+			field.JsonName = nil
+		}
+	}
+	generated := s.register("m", "PROTOBUF", base64.StdEncoding.EncodeToString(must(proto.Marshal(&file))))
+	expect(t, "the id of its text", s.register("m", "PROTOBUF", text).ID, generated.ID)
 }

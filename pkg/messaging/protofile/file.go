@@ -76,7 +76,20 @@ func read(path, source string) (found protocompile.SearchResult, _ error) {
 		return found, errors.New("it is neither the text of a .proto file nor a FileDescriptorProto in Base64")
 	}
 	found.Proto.Name, found.Proto.SourceCodeInfo = &path, nil
+	addJSONNames(found.Proto.MessageType)
 	return found, checkNames(len(found.Proto.GetPackage()), found.Proto.MessageType)
+}
+
+// addJSONNames restores what protoc leaves out of generated code. The compiler would take two missing names for a conflict.
+func addJSONNames(messages []*descriptorpb.DescriptorProto) {
+	for _, m := range messages {
+		for _, field := range m.Field {
+			if field.JsonName == nil {
+				field.JsonName = new(defaultJSONName(field.GetName()))
+			}
+		}
+		addJSONNames(m.NestedType)
+	}
 }
 
 var errLongName = fmt.Errorf("a name has more than %d bytes", maxName)

@@ -13,9 +13,10 @@ import (
 
 // avroFormat is the schema AVRO.
 type avroFormat struct {
-	schema   *avro.Schema
-	root     *avroType
-	defaults int // the most bytes that defaults add to one record
+	schema      *avro.Schema
+	root        *avroType
+	defaults    int // the most bytes that defaults add to one record
+	hasDecimals bool
 }
 
 // avroType is a type with its references resolved.
@@ -37,6 +38,7 @@ func parseAvro(definition []byte) (*avroFormat, error) {
 
 func (f *avroFormat) resolve(n *avro.SchemaNode, namespace string, named map[string]*avroType) (*avroType, error) {
 	t := &avroType{SchemaNode: n}
+	f.hasDecimals = f.hasDecimals || n.LogicalType == "decimal"
 	var parts []*avro.SchemaNode
 	switch n.Type {
 	case "null", "boolean", "int", "long", "float", "double", "string", "bytes":
@@ -96,6 +98,9 @@ func (f *avroFormat) decode(payload []byte) ([]byte, error) {
 }
 
 func (f *avroFormat) encode(text []byte) ([]byte, error) {
+	if err := f.checkDecimals(text); err != nil {
+		return nil, err
+	}
 	value, err := f.read(text, avro.RejectUnknownKeys())
 	if err != nil {
 		return nil, err

@@ -44,6 +44,9 @@ func resolve(writer, reader *avroFormat) (_ *avro.Schema, err error) {
 	if writer == nil || reader == nil {
 		return nil, errors.New("they are not both Avro")
 	}
+	if err := checkUnits(writer, reader); err != nil {
+		return nil, err
+	}
 	reading := reader.schema
 	if root := *reading.Root(); root.Type == "record" && writer.root.Type == "record" && root.Name != writer.root.Name {
 		root.Aliases = append(slices.Clip(root.Aliases), fullName(writer.root.Name, writer.root.Namespace))
