@@ -19,6 +19,11 @@ func TestACLsUsersAndQuotasByTheManualAndFromABackup(t *testing.T) {
 	source.ok("acls", "deny", "*", "write", "--topic", "public/default/or", "--prefix")
 	source.fails(2, "name a resource", "acls", "allow", "billing", "read")
 	source.fails(2, "the operations on a group", "acls", "allow", "billing", "write", "--group", "g")
+	source.fails(2, "use --prefix without *", "acls", "deny", "billing", "read", "--topic", "ord*")
+	source.fails(2, "use --prefix without *", "acls", "deny", "billing", "read", "--topic", "*", "--prefix")
+	source.fails(2, "control character", "acls", "deny", "billing\r", "read", "--topic", "orders")
+	source.shows("ROLE …\nbob deny read topic shop/eu/pay …", "-n", "shop/eu", "acls", "deny", "bob", "read", "--topic", "pay")
+	source.prints("Deleted 1 ACL.\n", "-n", "shop/eu", "acls", "delete", "bob", "--topic", "pay", "--yes")
 	source.fails(3, "no such ACL", "acls", "delete", "counts", "--topic", "counts-", "--yes")
 	source.prints("Deleted 1 ACL.\n", "acls", "delete", "counts", "--topic", "counts-", "--prefix", "--yes")
 

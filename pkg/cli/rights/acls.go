@@ -26,16 +26,21 @@ const (
 // ACLs returns the commands for ACLs.
 func ACLs(s *session.Session) *cobra.Command {
 	f := &selection{}
-	list := s.AdminCommand("list [ROLE]", "List the ACLs; or those that apply to a role or a resource", f.list)
-	allow := s.AdminCommand("allow ROLE OPERATION...", "Allow a role operations on resources", f.adder(acl.Allow))
+	list := s.AdminCommand("list [ROLE]", "List the ACLs; or those that apply to a role or a resource",
+		f.inNamespace(f.list))
+	allow := s.AdminCommand("allow ROLE OPERATION...", "Allow a role operations on resources",
+		f.inNamespace(f.adder(acl.Allow)))
 	allow.Long = "Adds an ACL for each resource and each operation that it has. The role or name * stands for all.\n" + operationsHelp +
 		"\nOnce an ACL allows a group or a transactional id by its name or a prefix, each role needs an ACL to use that."
 	allow.Example = "  geminga acls allow billing read --topic orders --group billing\n" +
 		"  geminga acls allow counts all --prefix --topic counts- --group counts --transactional-id counts-"
-	deny := s.AdminCommand("deny ROLE OPERATION...", "Deny a role operations, whatever allows them", f.adder(acl.Deny))
+	deny := s.AdminCommand("deny ROLE OPERATION...", "Deny a role operations, whatever allows them",
+		f.inNamespace(f.adder(acl.Deny)))
 	deny.Long = "Adds ACLs that win over all others, and over grants. They do not apply to superusers.\n" + operationsHelp
-	remove := s.AdminCommand("delete ROLE [OPERATION...]", "Delete a role's ACLs; or those of exactly these resources", f.delete)
-	check := s.AdminCommand("check ROLE OPERATION", "Say whether a role may do something, and by which rule", f.check)
+	remove := s.AdminCommand("delete ROLE [OPERATION...]", "Delete a role's ACLs; or those of exactly these resources",
+		f.inNamespace(f.delete))
+	check := s.AdminCommand("check ROLE OPERATION", "Say whether a role may do something, and by which rule",
+		f.inNamespace(f.check))
 	check.Long = "Asks the broker, which weighs grants too. It exits with 4 if the answer is no.\n" +
 		"Without --host, each ACL that denies some host applies, and none that allows only some."
 	check.Example = "  geminga acls check billing read --topic orders"
@@ -74,6 +79,9 @@ func (f *selection) adder(permission acl.Permission) func(context.Context, sessi
 	return func(ctx context.Context, c session.Call) error {
 		operations, err := operationsIn(c.Args[1:])
 		if err != nil {
+			return err
+		}
+		if err := checkNames(c, roleIn(c.Args[0]), f.patterns()); err != nil {
 			return err
 		}
 		template := acl.Binding{Principal: acl.UserPrefix + roleIn(c.Args[0]), Host: cmp.Or(f.host, acl.Wildcard), Permission: permission}

@@ -61,6 +61,7 @@ func showQuotas(c session.Call, all []quota.Quota) error {
 }
 
 func (f *quotaFlags) set(ctx context.Context, c session.Call) error {
+	f.User = roleIn(f.User)
 	change := quota.Change{Entity: f.Entity, Rates: map[quota.Key]*float64{}}
 	for key, text := range map[quota.Key]string{quota.Producer: f.produce, quota.Consumer: f.consume} {
 		switch bytes, err := units.ParseSize(strings.TrimSuffix(text, "/s")); {

@@ -1,8 +1,12 @@
 package rights
 
 import (
+	"context"
+	"fmt"
+	"path"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +24,7 @@ type selection struct {
 
 func (f *selection) addTo(cmd *cobra.Command) *cobra.Command {
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.topics, "topic", nil, "a topic as Kafka's clients name it, or tenant/namespace/topic")
+	flags.StringArrayVar(&f.topics, "topic", nil, "a topic of -n, or else as Kafka's clients name it; or tenant/namespace/topic")
 	flags.StringArrayVar(&f.groups, "group", nil, "a Kafka group, and the subscriptions of that name")
 	flags.StringArrayVar(&f.transactionalIDs, "transactional-id", nil, "a transactional id")
 	flags.BoolVar(&f.cluster, "cluster", false, "the cluster")
@@ -31,6 +35,42 @@ func (f *selection) addTo(cmd *cobra.Command) *cobra.Command {
 func (f *selection) addWithPrefix(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVar(&f.prefix, "prefix", false, "the names are prefixes")
 	return f.addTo(cmd)
+}
+
+// inNamespace gives the short names of topics the namespace of -n or of the context, before a command runs.
+func (f *selection) inNamespace(run func(context.Context, session.Call) error) func(context.Context, session.Call) error {
+	return func(ctx context.Context, c session.Call) error {
+		target, err := c.Target()
+		if err != nil {
+			return err
+		}
+		ns, err := c.Namespace()
+		if err != nil {
+			return err
+		}
+		for i, name := range f.topics {
+			if target.Namespace != "" && !strings.Contains(name, "/") {
+				f.topics[i] = ns.String() + "/" + name
+			}
+		}
+		return run(ctx, c)
+	}
+}
+
+// checkNames refuses what Kafka would store although it covers nothing, since a denial would then seem to hold.
+func checkNames(c session.Call, role string, patterns []acl.Pattern) error {
+	for _, p := range append(patterns, acl.Pattern{PatternType: acl.Literal, Name: role}) {
+		isWildcard := p.PatternType == acl.Literal && path.Base(p.Name) == acl.Wildcard
+		switch {
+		case strings.ContainsFunc(p.Name, unicode.IsControl) || p.Name != strings.TrimSpace(p.Name):
+			return session.Invalidf("%.200q has a control character, or a space at an end", p.Name)
+		case strings.Contains(p.Name, acl.Wildcard) && !isWildcard:
+			return session.Invalidf("%.200q: * stands for all only by itself; for the start of a name, use --prefix without *", p.Name)
+		case p.ResourceType != 0 && strings.Contains(p.Name, ","):
+			c.Warn(fmt.Sprintf("%.200q is one name with a comma; repeat the flag for several", p.Name))
+		}
+	}
+	return nil
 }
 
 func (f *selection) patterns() (all []acl.Pattern) {

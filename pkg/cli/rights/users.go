@@ -39,7 +39,7 @@ func listUsers(ctx context.Context, c session.Call) error {
 }
 
 func setPassword(ctx context.Context, c session.Call) error {
-	user := c.Args[0]
+	user := roleIn(c.Args[0])
 	if len(c.Args) == 1 {
 		password := rand.Text()
 		if err := c.Admin.SetPassword(ctx, user, password); err != nil {
@@ -63,7 +63,7 @@ func setPassword(ctx context.Context, c session.Call) error {
 }
 
 func deleteUser(ctx context.Context, c session.Call) error {
-	user := c.Args[0]
+	user := roleIn(c.Args[0])
 	effects := []string{"The clients that log in as " + user + " with its password are refused. Its ACLs, grants and quotas stay."}
 	if err := c.Confirm(ctx, func() ([]string, error) { return effects, nil }); err != nil {
 		return err

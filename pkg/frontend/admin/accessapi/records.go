@@ -6,6 +6,7 @@ import (
 	"encoding"
 	"fmt"
 	"net/url"
+	"strings"
 
 	"geminga/pkg/broker/access"
 	"geminga/pkg/broker/catalog"
@@ -115,6 +116,9 @@ type Password struct {
 
 // SetPassword sets it for all mechanisms.
 func (a *API) SetPassword(ctx context.Context, user string, body Password) error {
+	if strings.HasPrefix(body.Password, "token:") {
+		return fmt.Errorf("%w: PLAIN takes a password that begins with token: for a token", scram.ErrUnacceptable)
+	}
 	change := access.UserChange{Name: user}
 	for _, m := range scram.Mechanisms() {
 		credential, err := scram.FromPassword(m, body.Password)
