@@ -30,7 +30,7 @@ func TestACLsUsersAndQuotasByTheManualAndFromABackup(t *testing.T) {
 	b := startWithStore(t, objects, guarded...)
 	b.ok("restore", decoded[backup](source.user, "backup").ID)
 	b.shows("ROLE …\nbilling … orders …\n* … public/default/or …", "acls", "list", "--topic", "orders")
-	b.shows("ROLE …\nbilling … none … 10…MiB/s", "quotas", "list")
+	b.shows("ROLE …\nbilling - none 10MiB/s", "quotas", "list")
 	b.fails(4, "is refused by an ACL", "acls", "check", "billing", "write", "--topic", "orders")
 	b.run(0, "pass wörd", "contexts", "add", "billing", "--url", "http://"+b.proc.HTTP, "--user", "billing", "--password-file", "-")
 	b.prints("one\n", "tail", "orders", "--context", "billing")

@@ -61,9 +61,12 @@ func (s *side) hasSchemasOf(old *side) {
 	}
 }
 
-func (p pair) bothRegistriesGiveOutAnID() {
-	p.old.register(200, "one", `"float"`)
-	p.fresh.register(200, "another", `"double"`)
+func (p pair) oneIDIsTwoSchemas() {
+	for s, avro := range map[*side]string{p.old: `"float"`, p.fresh: `"double"`} {
+		subject := strings.Trim(avro, `"`)
+		s.ask(200, "PUT /mode/"+subject, map[string]any{"mode": "IMPORT"})
+		s.ask(200, "POST /subjects/"+subject+"/versions", map[string]any{"schema": avro, "id": 7})
+	}
 	p.migrate("plan --exclude '*'", 6, "another schema under this version or id")
 	p.migrate("plan --exclude '*' --skip schemas", 0)
 }

@@ -79,7 +79,7 @@ func TestSteps(t *testing.T) {
 	p.retentionOvertakesTheCopy()
 	p.aProducerStaysBehind()
 	p.aTopicIsMadeAgain()
-	p.bothRegistriesGiveOutAnID()
+	p.oneIDIsTwoSchemas()
 }
 
 func (p pair) begin(topic string) {
