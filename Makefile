@@ -27,7 +27,7 @@ UNIT        = $(AS_BUILD) $(GO) test -vet=off -timeout 20m
 RACE        = GORACE=atexit_sleep_ms=0 $(QUICK) $(GO) test -vet=off -timeout 20m -race -tags invariants
 INTEGRATION = cd integration && $(AS_BUILD) $(GO) test -vet=off -count=1
 SUBJECTS    = ./admin ./cli ./cluster ./messaging ./migration ./replication ./scale ./security ./storage ./stores ./telemetry
-RUN_BENCH   = cd integration && $(GO) run ./cmd/bench -bin ../$(BIN)
+RUN_BENCH   = cd integration && $(AS_BUILD) $(GO) run ./cmd/bench -bin ../$(BIN)
 RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
 tool        = $(AS_BUILD) $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && $(AS_BUILD) ./$(BIN)/$(1)
 
@@ -178,7 +178,7 @@ browser: build $(NODE_TOOLS) ## the console in a browser; needs Node.js and Chro
 	$(INTEGRATION) ./console -browser $(ARGS)
 
 client-suite: build ## the Go client's own tests, on a standalone and on a cluster
-	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -doc ../docs/reference/reliability.md
+	cd integration && $(AS_BUILD) $(GO) run ./cmd/clientsuite -bin ../$(BIN) -doc ../docs/reference/reliability.md
 
 clients: build ## Pulsar's and Kafka's clients in all languages; integration/clients/README.md says what they need
 	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -doc ../docs/reference/compatibility.md -kafka-doc ../docs/reference/kafka.md
@@ -314,7 +314,7 @@ otelcol:
 .PHONY: perf bench measure
 
 perf: build ## real clients under the loads of an IoT platform, as bin/report/report.html; ARGS='--against ADDRESS', ARGS=--help
-	CGO_ENABLED=0 $(GO) build -C integration -trimpath -buildvcs=false -o "$(abspath $(BIN))/" ./cmd/perf
+	$(AS_BUILD) $(GO) build -C integration -o "$(abspath $(BIN))/" ./cmd/perf
 	$(BIN)/perf --bin $(BIN) --profile $(ARGS)
 
 bench: build ## throughput and CPU time of the whole path
