@@ -17,6 +17,7 @@ type View struct {
 	logFrom   ledger.Position       // the compacted ledger stands for the entries before this one
 	skipped   int64                 // entries of the log up to its horizon
 	heldBack  int64                 // entries beyond the read limit, if it leaves those out
+	logOnly   bool                  // it leaves the compacted ledger out
 	numbers   Numberer
 	hidden    func(entry []byte, at ledger.Position) bool
 }
@@ -68,7 +69,7 @@ func (v *View) Hides(entry []byte, at ledger.Position) bool {
 
 // Uncompacted returns a view of the same moment without the compacted ledger: all entries that the log still has.
 func (v *View) Uncompacted() View {
-	return View{shared: v.shared, log: v.log, heldBack: v.heldBack, numbers: v.numbers, hidden: v.hidden}
+	return View{shared: v.shared, log: v.log, heldBack: v.heldBack, logOnly: true, numbers: v.numbers, hidden: v.hidden}
 }
 
 // FirstInLog returns the first entry that the log still has, compacted or not.
@@ -96,7 +97,7 @@ func (v *View) Len() int64 { return v.kept + v.log.Total() - v.skipped - v.heldB
 
 // Outdated reports that some of the entries may have been deleted since.
 func (v *View) Outdated() bool {
-	return v.Compacted != v.shared.Compacted.Load() || v.log.First() != v.shared.Snapshot().First()
+	return !v.logOnly && v.Compacted != v.shared.Compacted.Load() || v.log.First() != v.shared.Snapshot().First()
 }
 
 // InLog reports that entry i does not come from the compacted ledger.
