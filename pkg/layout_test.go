@@ -68,7 +68,8 @@ var layout = map[string]rules{
 	"broker/serving": {
 		"archive auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkaimport kafkareaders " +
 			"ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload offsetlog ownership policy " +
-			"pulsarpb ratelimit refusal replication schema series sharedlog subscription tiering topic topicstats txn txnbuffer", true, true,
+			"pulsarpb ratelimit refusal replication schema series sharedlog subscription tiering topic topicstats txn txnbuffer " +
+			"sharepartition", true, true,
 	},
 	"broker/stats": {
 		"auth balance balancer entrycache executor ingress kafkareaders managedledger metadata naming ownership schema series " +
@@ -111,7 +112,7 @@ var layout = map[string]rules{
 		"access accessapi acl auth authz backup balancer broker browse catalog checkup entryformat health inventory " +
 			"jobs kafkaadmin kafkagroups ledger lifecycle managedledger manifest naming offload origin overview ownership " +
 			"policy protofile quota refusal replication replicator restore roster schema scram selfreport serving stats " +
-			"subscription textfile tiering topic topicstats transactions txn txnstate", true, false,
+			"subscription textfile tiering topic topicstats transactions txn txnstate sharepartition", true, false,
 	},
 	"broker/transactions": {
 		"auth authz catalog jobs lifecycle metadata naming ownership recordcodec series sharedlog statelog txn txnstate " +
@@ -133,13 +134,15 @@ var layout = map[string]rules{
 		"accessadmin acl auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin " +
 			"kafkabatch kafkaimport kafkareaders ledger lifecycle logerror metadata metastore naming offsetlog operate " +
 			"ownership policy quorum quota refusal schema schemabridge scram serving statelog topic topicconfig transactions txn " +
-			"txnbuffer txnstate", true, true,
+			"txnbuffer txnstate groupconfig sharing", true, true,
 	},
 	"frontend/kafka/coordinator": {
 		"auth authz backup group groupoffsets kafkareaders manifest metadata naming statelog versionedkey", true, true,
 	},
-	"frontend/kafka/group":       {"recordcodec", false, false},
-	"frontend/kafka/operate":     {"auth authz catalog coordinator group kafkaadmin naming policy topicconfig", false, false},
+	"frontend/kafka/group": {"recordcodec", false, false},
+	"frontend/kafka/operate": {
+		"auth authz catalog coordinator group kafkaadmin naming policy sharing topicconfig", false, false,
+	},
 	"frontend/kafka/quorum":      {"bookieclient", false, false},
 	"frontend/kafka/topicconfig": {"kafkabatch kafkaimport policy", false, false},
 	"frontend/pulsar": {
@@ -186,13 +189,13 @@ var layout = map[string]rules{
 	"messaging/refusal":     {"", false, false},
 	"messaging/subscription": {
 		"bounds cursor entryformat executor invariant kafkabatch keyshared ledger logerror managedledger murmur3 participant " +
-			"pendingack ratelimit refusal ring series topicstats txn txnbuffer", false, false,
+			"pendingack ratelimit refusal ring series topicstats txn txnbuffer sharepartition", false, false,
 	},
 	"messaging/topicstats": {"cursor kafkareaders managedledger naming replication series txn", false, false},
 	"messaging/topic": {
 		"bounds cursor dedup entryformat executor idempotence invariant kafkabatch kafkareaders ledger ledgerlist logerror " +
 			"managedledger metadata naming numbering offload offsetlog participant pulsarpb ratelimit refusal replication ring " +
-			"kafkaimport series sharedbuf subscription topicstats tracing txn txnbuffer", false, false,
+			"kafkaimport series sharedbuf subscription topicstats tracing txn txnbuffer sharepartition", false, false,
 	},
 	"messaging/txn":         {"", false, false},
 	"messaging/txnbuffer":   {"ledger txn", false, true},
@@ -222,6 +225,16 @@ var layout = map[string]rules{
 	"remote/registrycopy": {"jobs", false, false},
 	"remote/migration":    {"adminclient client entrycopy entryformat naming pulsarpb verification", true, true},
 	"remote/verification": {"adminclient client entrycopy entryformat naming pulsarpb", false, false},
+
+	"frontend/kafka/groupconfig": {"metadata metastore topicconfig", false, true},
+	"frontend/kafka/sharing": {
+		"auth authz broker catalog coordinator group groupconfig groupoffsets jobs kafkareaders lifecycle metastore naming " +
+			"offsetlog refusal serving sharepartition sharestate topicconfig", false, true,
+	},
+	"messaging/sharepartition": {
+		"jobs kafkabatch kafkareaders ledger offsetlog series sharestate topicstats txnbuffer", false, true,
+	},
+	"messaging/sharestate": {"", false, false},
 
 	"broker/access":              {"acl jobs metadata metastore naming quota scram", false, true},
 	"frontend/admin/accessapi":   {"access acl auth authz catalog naming quota scram", false, false},

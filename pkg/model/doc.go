@@ -17,6 +17,7 @@
 //	imports_test.go  topics that have been moved from a Kafka
 //	schemas_test.go  values whose schema both protocols share
 //	kafka_test.go    Kafka's producers and consumers
+//	share_test.go    Kafka's share groups
 //	pulsar_test.go   Pulsar's
 //
 // A failure prints its seed and its steps; -properties.first runs that seed. The order of goroutines is not seeded, so a failure

@@ -81,6 +81,7 @@ const (
 	subscription readerKind = "subscription"
 	group        readerKind = "group"          // its members subscribe
 	assigned     readerKind = "assigned group" // its clients choose partitions, and commit
+	shareGroup   readerKind = "share group"
 	ownOffsets   readerKind = "reader that stores its own offsets"
 )
 
@@ -98,12 +99,14 @@ type place struct {
 	holds  bool             // the topic keeps new records for it
 	held   map[*record]bool // and has to keep these
 	offset int64            // that it has committed or stored; -1: none
+
+	finished map[*record]bool // by a share group, which leaves next at 0
 }
 
 func (t *topic) addReader(kind readerKind) *reader {
 	r := &reader{kind: kind, name: fmt.Sprint(t.name.Local, "-reader-", len(t.readers))}
 	for range t.partitions {
-		r.places = append(r.places, &place{held: map[*record]bool{}, offset: -1})
+		r.places = append(r.places, &place{held: map[*record]bool{}, offset: -1, finished: map[*record]bool{}})
 	}
 	t.readers = append(t.readers, r)
 	return r
@@ -158,14 +161,15 @@ func (w *world) applyRules() {
 }
 
 func (r *reader) applyRules(t *topic, kafkasRetention bool) {
-	expired := r.kind != subscription && time.Since(r.active) >= offsetsRetention-early
+	byOffset := r.kind != subscription && r.kind != shareGroup
+	expired := byOffset && time.Since(r.active) >= offsetsRetention-early
 	for _, at := range r.places {
 		if expired {
 			at.holds, at.offset = false, -1
 		}
 		for held := range at.held {
-			withoutOffset := r.kind != subscription && at.offset < 0 && held.olderThan(offsetsRetention)
-			if expired || withoutOffset || r.kind != subscription && kafkasRetention || t.ttl > 0 && held.olderThan(t.ttl) {
+			withoutOffset := byOffset && at.offset < 0 && held.olderThan(offsetsRetention)
+			if expired || withoutOffset || byOffset && kafkasRetention || t.ttl > 0 && held.olderThan(t.ttl) {
 				delete(at.held, held)
 			}
 		}
@@ -202,6 +206,8 @@ func (r *reader) isOwed(p *partition, record *record) bool {
 		return false
 	case r.kind == subscription:
 		return held
+	case r.kind == shareGroup && r.places[p.index].holds:
+		return held && !record.hidden
 	}
 	return !record.hidden && (held || record.retained || p.topic.compacts)
 }

@@ -59,6 +59,7 @@ func (w *world) finish() {
 	}
 	for _, t := range w.topics {
 		t.addReader(group)
+		t.addReader(shareGroup)
 		t.addReader(subscription)
 		for _, r := range t.readers {
 			w.readWith(t, r)
@@ -153,7 +154,7 @@ func (w *world) abortAll() {
 
 func (w *world) read(t *topic) {
 	if len(t.readers) == 0 || len(t.readers) < maxReaders && w.oneIn(3) {
-		t.addReader(pick(w, subscription, group, group, assigned, ownOffsets))
+		t.addReader(pick(w, subscription, group, group, shareGroup, assigned, ownOffsets))
 	}
 	w.readWith(t, pick(w, t.readers...))
 }
@@ -162,6 +163,8 @@ func (w *world) readWith(t *topic, r *reader) {
 	switch {
 	case r.kind == subscription:
 		w.readByPulsar(t, r)
+	case w.kafka != nil && r.kind == shareGroup:
+		w.readByShareGroup(t, r)
 	case w.kafka != nil:
 		w.readByKafka(t, r)
 	}

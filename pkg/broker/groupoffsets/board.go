@@ -124,3 +124,30 @@ func (b *Board) Groups(topic string, topicID []byte, partition int32) (groups []
 	slices.SortFunc(groups, func(a, b kafkareaders.Group) int { return strings.Compare(a.ID, b.ID) })
 	return groups
 }
+
+// Share returns what is known of a share group in the topic of a name.
+func (b *Board) Share(topic, groupID string) (Share, bool) {
+	b.mu.Lock()
+	records := slices.Collect(maps.Values(b.mu.byTopic[topic]))
+	b.mu.Unlock()
+	for _, decode := range records {
+		if share, found := decode().Shares[groupID]; found {
+			return share, true
+		}
+	}
+	return Share{}, false
+}
+
+// SharesOf returns what is known of a share group, by topic. It looks through all topics.
+func (b *Board) SharesOf(groupID string) map[string]Share {
+	b.mu.Lock()
+	topics := slices.Collect(maps.Keys(b.mu.byTopic))
+	b.mu.Unlock()
+	all := map[string]Share{}
+	for _, topic := range topics {
+		if share, found := b.Share(topic, groupID); found {
+			all[topic] = share
+		}
+	}
+	return all
+}

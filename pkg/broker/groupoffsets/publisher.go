@@ -23,6 +23,8 @@ type Position struct {
 	Offsets      map[int32]int64 // by partition
 	Committed    time.Time       // of the latest offset
 	Members      []kafkareaders.Member
+	IsShare      bool // then it has only Owners
+	Owners       []string
 }
 
 // Store is blocking access to the metadata. Commit also returns the error of an outcome.

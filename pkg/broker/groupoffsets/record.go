@@ -33,6 +33,13 @@ type record struct {
 	Others          []offsets          `json:"others,omitempty"`  // in other topics of this name
 	Members         map[string]members `json:"members,omitempty"` // of the groups that have any, or no offsets
 	RetentionMillis int64              `json:"retentionMillis,omitempty"`
+	Shares          map[string]Share   `json:"shares,omitempty"`
+}
+
+// Share says that a share group may have subscriptions in a topic. Those keep its messages.
+type Share struct {
+	TopicID []byte   `json:"topicId"`
+	Owners  []string `json:"owners,omitempty"` // of the group
 }
 
 // offsets are by group and partition.
@@ -51,9 +58,13 @@ func newRecord(positions []Position, retention time.Duration) *record {
 	slices.SortFunc(positions, func(a, b Position) int {
 		return cmp.Or(b.Committed.Compare(a.Committed), cmp.Compare(a.Group, b.Group))
 	})
-	r := &record{Members: map[string]members{}, RetentionMillis: retention.Milliseconds()}
+	r := &record{Members: map[string]members{}, RetentionMillis: retention.Milliseconds(), Shares: map[string]Share{}}
 	var topics []offsets
 	for _, at := range positions {
+		if at.IsShare {
+			r.Shares[at.Group] = Share{at.TopicID[:], at.Owners}
+			continue
+		}
 		if len(at.Members) > 0 || len(at.Offsets) == 0 {
 			r.Members[at.Group] = listMembers(at.Members)
 		}
@@ -119,7 +130,7 @@ func (r *record) merged() *record {
 	}
 	merged := &record{
 		offsets: lowest(r.offsets), Members: map[string]members{withMembers: all},
-		RetentionMillis: r.RetentionMillis,
+		RetentionMillis: r.RetentionMillis, Shares: r.Shares,
 	}
 	for _, o := range r.Others {
 		merged.Others = append(merged.Others, lowest(o))

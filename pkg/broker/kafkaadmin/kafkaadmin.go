@@ -35,7 +35,8 @@ type Groups interface {
 	Check(ctx context.Context, who auth.Identity, need authz.Need, groupID string) error
 	// Describe returns a group, or ErrNoGroup.
 	Describe(ctx context.Context, who auth.Identity, groupID string) (Group, error)
-	// Commit stores all offsets or none. It creates a missing group, and refuses one that has members.
+	// Commit stores all offsets or none. It creates a missing group, and refuses one that has members. A share
+	// group is moved in each partition by itself.
 	Commit(ctx context.Context, who auth.Identity, groupID string, offsets Offsets) error
 	// Delete removes a group without members. Given topics, it removes only the offsets in those to which no member subscribes.
 	Delete(ctx context.Context, who auth.Identity, groupID string, topics []string) error
@@ -45,7 +46,7 @@ type Groups interface {
 type Summary struct {
 	ID           string `json:"id"`
 	State        string `json:"state"`        // in Kafka's words, such as Stable or Empty
-	Type         string `json:"type"`         // classic or consumer
+	Type         string `json:"type"`         // classic, consumer or share
 	ProtocolType string `json:"protocolType"` // consumer, connect, or empty if it has only offsets
 	MemberCount  int    `json:"memberCount"`
 	// Owners are the roles that may use it where no ACL decides.
@@ -58,6 +59,7 @@ type Group struct {
 	Assignor string   `json:"assignor"`
 	Members  []Member `json:"members"`
 	Offsets  Offsets  `json:"offsets,omitempty"`
+	Lags     Offsets  `json:"lags,omitempty"` // of a share group, which may have finished records after its offset
 }
 
 // Member is a client in a group.

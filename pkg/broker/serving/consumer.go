@@ -32,6 +32,9 @@ func checkSubscription(name string, properties map[string]string) error {
 	if err := CheckSubscriptionName(name); err != nil {
 		return err
 	}
+	if _, set := properties[subscription.ShareProperty]; set {
+		return fmt.Errorf("only the broker sets the property %s: %w", subscription.ShareProperty, refusal.ErrNotAllowed)
+	}
 	if stored, _ := json.Marshal(properties); len(stored) > maxSubscriptionProperties {
 		return fmt.Errorf("subscription properties of %d bytes, more than %d: %w", len(stored), maxSubscriptionProperties,
 			refusal.ErrNotAllowed)

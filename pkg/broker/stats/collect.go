@@ -215,7 +215,7 @@ func (r *snapshot) blockedRows() (rows []blockedRow) {
 
 func (r *snapshot) groupRows() (rows []subscriptionRow) {
 	for _, s := range r.subs {
-		if s.IsGroup {
+		if s.IsGroup || s.ShareGroup != nil {
 			rows = append(rows, s)
 		}
 	}

@@ -54,6 +54,9 @@ func statsOfSummary(s *topic.Summary, now time.Time) *topicstats.Topic {
 			sub.BlockedOn, sub.BacklogAge = topicstats.ReasonNoConsumers, max(0, now.UnixMilli()-stored.OldestStored)/1000
 			sub.Stalled = now.Sub(time.UnixMilli(max(stored.IdleSince, stored.OldestStored)))
 		}
+		if stored.ShareLag != nil {
+			sub.ShareGroup, sub.MsgBacklog, sub.MsgBacklogNoDelayed = &topicstats.ShareGroup{}, *stored.ShareLag, *stored.ShareLag
+		}
 		st.Subscriptions[name] = sub
 		st.MsgBacklog, st.BacklogSize = st.MsgBacklog+sub.MsgBacklog, max(st.BacklogSize, sub.BacklogSize)
 		st.OldestBacklogMessageAgeSeconds = max(st.OldestBacklogMessageAgeSeconds, sub.BacklogAge)

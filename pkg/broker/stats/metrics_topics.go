@@ -33,7 +33,7 @@ func (tb *tableBuilder) topicTables() []table {
 		newTable(tb, (*snapshot).blockedRows, blocked, blockedColumns()...),
 		newTable(tb, (*snapshot).groupRows, topicLabelling[subscriptionRow](tb).with(
 			textLabel("messaging.consumer.group.name", func(r *subscriptionRow) string { return r.name }),
-		), series.UpDown("geminga.broker.kafka.group.lag", "{message}", "Messages after the offset that a Kafka group has committed.",
+		), series.UpDown("geminga.broker.kafka.group.lag", "{message}", "Messages that a Kafka group has yet to commit or finish.",
 			func(r *subscriptionRow) int64 { return r.MsgBacklog })),
 	}
 	tables = append(tables, tb.replicationTables()...)

@@ -52,6 +52,7 @@ type Broker struct {
 	Kafka         *kafkaadmin.Service // nil: the listener is off
 	DescribeTopic func(context.Context, naming.TopicName) (catalog.TopicInfo, error)
 	OffsetRange   func(ctx context.Context, name naming.TopicName, millis *int64) (serving.OffsetRange, error)
+	Shares        *serving.Subscriptions
 
 	DynamicConfig DynamicConfig
 	Tenants       Tenants
@@ -80,7 +81,7 @@ func BrokerOf(server *broker.Server) *Broker {
 		Standalone:   server.Options.Standalone,
 		Transactions: server.Transactions, TopicTransactions: t,
 		Offloader: t.Admin, Backups: server.Backups,
-		DescribeTopic: c.Describe, OffsetRange: t.Messages.OffsetRange,
+		DescribeTopic: c.Describe, OffsetRange: t.Messages.OffsetRange, Shares: t.Subscriptions,
 	}
 }
 

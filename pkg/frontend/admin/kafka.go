@@ -27,6 +27,7 @@ const (
 	pathKafka      = pathOwn + "/kafka"
 	pathKafkaHere  = pathOwn + "/broker/kafka"
 	subpathOffsets = "/offsetRange"
+	subpathShare   = "/shareGroup"
 
 	// maxKafkaBody has room for an offset in each of 100,000 partitions.
 	maxKafkaBody = 4 << 20
@@ -78,6 +79,10 @@ func (a *kafkaAPI) kafkaRoutes() []route {
 			a.on.persistent(a.serveRanges)},
 		{"GET", pathPersistent + subpathOffsets, superuser, "those of one partition; for other brokers",
 			a.on.owner(a.serveRangeHere)},
+		{"GET", pathPersistent + subpathShare, superuser, "the start of the share group `id` in a partition; for other brokers",
+			a.on.owner(a.serveShareHere)},
+		{"PUT", pathPersistent + subpathShare, superuser, "move it; for other brokers", a.on.owner(a.moveShareHere)},
+		{"DELETE", pathPersistent + subpathShare, superuser, "delete it; for other brokers", a.on.owner(a.deleteShareHere)},
 	}
 	if a.broker.Kafka == nil {
 		for i := range rows {
@@ -227,6 +232,23 @@ func (a *kafkaAPI) rangeAtOwner(ctx context.Context, name naming.TopicName, mill
 		return err
 	})
 	return offsets, ofOlderBuild(err)
+}
+
+func (a *kafkaAPI) serveShareHere(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
+	progress, err := a.broker.Shares.ShareProgress(r.Context(), name, r.URL.Query().Get("id"))
+	return reply(w, shareAnswer{progress}, err)
+}
+
+func (a *kafkaAPI) moveShareHere(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
+	var offset int64
+	if err := readStrictJSON(r, &offset); err != nil {
+		return err
+	}
+	return replyNoContent(w, a.broker.Shares.MoveShare(r.Context(), name, r.URL.Query().Get("id"), offset))
+}
+
+func (a *kafkaAPI) deleteShareHere(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
+	return replyNoContent(w, a.broker.Shares.DeleteShare(r.Context(), name, r.URL.Query().Get("id")))
 }
 
 // ofOlderBuild keeps the 404 of a broker that lacks a route from being taken for a missing group or topic.

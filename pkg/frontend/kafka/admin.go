@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/frontend/kafka/sharing"
 	"geminga/pkg/frontend/kafka/topicconfig"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
@@ -17,6 +18,7 @@ import (
 
 // TopicAdmin makes the changes that involve the owners of a topic's partitions, whichever brokers they are.
 type TopicAdmin interface {
+	sharing.Owners
 	// Delete removes a topic with or without partitions, and closes its clients.
 	Delete(ctx context.Context, name naming.TopicName) error
 	// Grow gives a partitioned topic so many partitions.
@@ -32,6 +34,7 @@ var (
 	errBadReplication = fmt.Errorf("the replication factor must be from 1 to %d, or -1", topicconfig.MaxReplicationFactor)
 	errBadAssignment  = errors.New("invalid assignment of replicas")
 	errNotForCluster  = errors.New("not authorized for the cluster")
+	errNotForGroup    = errors.New("not authorized for the group")
 	errNamedTwice     = fmt.Errorf("%w: it names this twice", errBadRequest)
 )
 
@@ -52,6 +55,7 @@ var adminCodeTable = []struct {
 	code int16
 }{
 	{errNotForCluster, codeClusterDenied},
+	{errNotForGroup, codeGroupNotAuthorized},
 	{errBadRequest, codeBadAdminRequest},
 	{errBadPartitions, codeInvalidPartitions},
 	{errBadReplication, codeInvalidReplication},

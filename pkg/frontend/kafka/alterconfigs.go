@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/frontend/kafka/groupconfig"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/authz"
 )
@@ -18,13 +18,19 @@ type configResource struct {
 	name string
 }
 
-// AlterConfigs replaces all configs of a topic: those that it does not name go back to their defaults.
+// editable is the configs of a topic or a group.
+type editable interface {
+	Reset()
+	Change(op kmsg.IncrementalAlterConfigOp, name string, value *string) error
+}
+
+// AlterConfigs replaces all configs of a topic or a group: those that it does not name go back to their defaults.
 func handleAlterConfigs(ctx context.Context, c *conn, req *kmsg.AlterConfigsRequest) kmsg.Response {
 	resourceOf := func(r kmsg.AlterConfigsRequestResource) configResource {
 		return configResource{r.ResourceType, r.ResourceName}
 	}
 	errs := administer(ctx, req.Resources, resourceOf, func(ctx context.Context, i int) error {
-		return c.alterConfigs(ctx, resourceOf(req.Resources[i]), req.ValidateOnly, func(configs topicconfig.Configs) error {
+		return c.alterConfigs(ctx, resourceOf(req.Resources[i]), req.ValidateOnly, func(configs editable) error {
 			configs.Reset()
 			named := map[string]bool{}
 			for _, config := range req.Resources[i].Configs {
@@ -48,14 +54,15 @@ func handleAlterConfigs(ctx context.Context, c *conn, req *kmsg.AlterConfigsRequ
 	return resp
 }
 
-// alterConfigs stores all changes that edit makes to a topic's configs, or none. edit may be called more than once.
-func (c *conn) alterConfigs(
-	ctx context.Context, r configResource, validateOnly bool, edit func(topicconfig.Configs) error,
-) error {
+// alterConfigs stores all changes that edit makes to a resource's configs, or none. edit may be called more than once.
+func (c *conn) alterConfigs(ctx context.Context, r configResource, validateOnly bool, edit func(editable) error) error {
+	if r.kind == kmsg.ConfigResourceTypeGroupConfig {
+		return c.alterGroupConfigs(ctx, r.name, validateOnly, edit)
+	}
 	if r.kind != kmsg.ConfigResourceTypeTopic {
 		return cmp.Or(c.onCluster(ctx, authz.AlterClusterConfigs),
-			fmt.Errorf("%w: only the configs of topics can be changed; a broker's settings are at /admin/v2/brokers/configuration",
-				errBadRequest))
+			fmt.Errorf("%w: only the configs of topics and groups can be changed; a broker's settings are at %s",
+				errBadRequest, "/admin/v2/brokers/configuration"))
 	}
 	info, err := c.describe(ctx, r.name, authz.AlterConfigs)
 	if err != nil {
@@ -78,4 +85,12 @@ func (c *conn) alterConfigs(
 		}
 	})
 	return c.audit("AlterConfigs", info.Name, cmp.Or(refused, err))
+}
+
+func (c *conn) alterGroupConfigs(ctx context.Context, id string, validateOnly bool, edit func(editable) error) error {
+	err := c.front.shares.AlterConfigs(ctx, c.login.identity, id, validateOnly, func(g groupconfig.Configs) error { return edit(g) })
+	if err == nil && !validateOnly {
+		c.front.log.Info("Kafka client changed the configs of a group", "group", id, "role", c.login.identity.Role, "remote", c.Remote)
+	}
+	return aboutGroup(err)
 }

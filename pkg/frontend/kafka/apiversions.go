@@ -8,7 +8,7 @@ import (
 )
 
 // Consoles choose their requests by the version of Kafka, which they read from a config or from the feature metadata.version.
-// This is the first with the consumer protocol and KIP-890's transactions, and the last without share groups.
+// This is the first with the consumer protocol and KIP-890's transactions. Share groups have a feature of their own.
 const (
 	kafkaVersion  = "4.0-IV3"
 	metadataLevel = 25
@@ -30,6 +30,7 @@ func handleAPIVersions(_ context.Context, c *conn, req *kmsg.ApiVersionsRequest)
 	}
 	resp.FinalizedFeaturesEpoch = 1
 	addFeature(resp, "metadata.version", metadataLevel, metadataLevel)
+	addFeature(resp, "share.version", 1, 1)
 	if c.front.core.Transactions != nil { // clients then use KIP-890's protocol
 		addFeature(resp, "transaction.version", 1, 2)
 	}

@@ -144,7 +144,7 @@ func (c *conn) request(root *eventloop.Root, frame []byte) (handled bool, _ erro
 	if kmsg.Key(h.key) == kmsg.Produce {
 		return c.produceOrImport(root, h, r)
 	}
-	c.fetches = c.fetches || kmsg.Key(h.key) == kmsg.Fetch
+	c.fetches = c.fetches || isFetch(kmsg.Key(h.key))
 	return c.start(r.b, func(body []byte, a *answer) error { return c.decodeAndHandle(h, body, a) }), nil
 }
 
@@ -196,6 +196,13 @@ func (c *conn) aside(work, next func()) {
 // noAnswer is the result of a handler that has set conn.refusal, and whose response has no place for an error.
 type noAnswer struct{ kmsg.Response }
 
+// withBatches is the result of a handler that encodes it by hand.
+type withBatches interface {
+	encode(writer) ([]byte, []piece)
+}
+
+func isFetch(key kmsg.Key) bool { return key == kmsg.Fetch || key == kmsg.ShareFetch }
+
 func (c *conn) decodeAndHandle(h header, body []byte, a *answer) error {
 	key, req := &c.front.keys[h.key], kmsg.RequestForKey(h.key)
 	var resp kmsg.Response
@@ -217,7 +224,7 @@ func (c *conn) decodeAndHandle(h header, body []byte, a *answer) error {
 	// A client must be able to read the header of ApiVersions before it knows the versions.
 	w := writer{b: a.buf, flexible: resp.IsFlexible() && kmsg.Key(h.key) != kmsg.ApiVersions}
 	w.begin(h.correlation)
-	if f, ok := resp.(*fetched); ok {
+	if f, ok := resp.(withBatches); ok {
 		a.buf, a.batches = f.encode(w)
 	} else {
 		a.buf = resp.AppendTo(w.b)

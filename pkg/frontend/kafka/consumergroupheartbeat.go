@@ -45,7 +45,7 @@ func handleConsumerGroupHeartbeat(ctx context.Context, c *conn, req *kmsg.Consum
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = orNull(r.MemberID), r.Epoch, int32(r.Interval.Milliseconds())
 	if r.HasAssignment {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
-		for id, indexes := range byTopicID(r.Assigned) {
+		for id, indexes := range group.ByTopicID(r.Assigned) {
 			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{
 				TopicID: id, Partitions: indexes,
 			})

@@ -40,7 +40,7 @@ func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfi
 			}
 			config := kmsg.DescribeConfigsResponseResourceConfig{
 				Name: e.Name, Value: &e.Value, Source: e.Source, ConfigType: e.Type,
-				IsDefault: e.Source == kmsg.ConfigSourceDefaultConfig, ReadOnly: r.ResourceType != kmsg.ConfigResourceTypeTopic,
+				IsDefault: e.Source == kmsg.ConfigSourceDefaultConfig, ReadOnly: r.ResourceType == kmsg.ConfigResourceTypeBroker,
 			}
 			if req.IncludeSynonyms {
 				config.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
@@ -60,8 +60,12 @@ func (c *conn) configEntries(ctx context.Context, kind kmsg.ConfigResourceType, 
 		}
 		return c.front.brokerEntries(ctx, name)
 	}
+	if kind == kmsg.ConfigResourceTypeGroupConfig {
+		entries, err := c.front.shares.ConfigEntries(ctx, c.login.identity, name)
+		return entries, aboutGroup(err)
+	}
 	if kind != kmsg.ConfigResourceTypeTopic {
-		return nil, fmt.Errorf("%w: only topics and brokers have configs, not resources of type %d", errBadRequest, kind)
+		return nil, fmt.Errorf("%w: only topics, groups and brokers have configs, not resources of type %d", errBadRequest, kind)
 	}
 	info, err := c.describe(ctx, name, authz.DescribeConfigs)
 	if err != nil {
@@ -101,7 +105,7 @@ func (f *Frontend) brokerEntries(ctx context.Context, id string) ([]topicconfig.
 	), nil
 }
 
-// ListConfigResources names the topics and brokers, since nothing else has configs. Version 0 asks only for clients' metrics.
+// ListConfigResources names the topics, the brokers, and the groups that have configs. Version 0 asks only for clients' metrics.
 func handleListConfigResources(ctx context.Context, c *conn, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
@@ -111,7 +115,9 @@ func handleListConfigResources(ctx context.Context, c *conn, req *kmsg.ListConfi
 		return resp
 	}
 	if req.Version > 0 && len(req.ResourceTypes) == 0 {
-		req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeBroker)}
+		req.ResourceTypes = []int8{
+			int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeGroupConfig),
+		}
 	}
 	for _, kind := range distinct(req.ResourceTypes, itself) {
 		names, code := c.configResources(ctx, kmsg.ConfigResourceType(kind))
@@ -139,7 +145,11 @@ func (c *conn) configResources(ctx context.Context, kind kmsg.ConfigResourceType
 		for _, n := range sortedNodes(c.front.nodes.live(ctx, c.Listener)) {
 			names = append(names, fmt.Sprint(n.id))
 		}
-	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeGroupConfig:
+	case kmsg.ConfigResourceTypeGroupConfig:
+		ids, err := c.front.shares.Configured(ctx, c.login.identity)
+		code, _ = adminResult(err)
+		names = ids
+	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics:
 	default:
 		code = codeUnsupportedVersion
 	}

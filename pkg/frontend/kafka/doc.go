@@ -9,7 +9,8 @@
 //
 // The requests of groups only translate names and check permissions (groups.go). Package coordinator runs and stores the groups,
 // package group has their rules, and broker/groupoffsets brings their offsets to the topics. Likewise the requests of
-// transactions (transactions.go) only lead to the coordinator that Pulsar's clients use too.
+// transactions (transactions.go) only lead to the coordinator that Pulsar's clients use too. Package sharing serves share
+// groups.
 //
 // # Non-obvious
 //

@@ -15,6 +15,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/coordinator"
+	"geminga/pkg/frontend/kafka/sharing"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/offsetlog"
 )
@@ -29,6 +30,7 @@ type Frontend struct {
 
 	bundles      statelog.Bundles // of the coordinators
 	groups       *coordinator.Coordinator
+	shares       *sharing.Service
 	recentTopics recentTopics
 	ids          knownIDs
 	checkers     sync.Pool     // of *kafkabatch.Checker
@@ -52,6 +54,7 @@ func (f *Frontend) Attach(ctx context.Context, core *broker.Core) error {
 	f.nodes.setUp(core)
 	core.Topics.AllowNumberingIf(f.nodes.allNumber)
 	f.startGroups()
+	f.startShareGroups()
 	advertised := map[string]string{}
 	for _, l := range f.own.Listeners {
 		advertised[l.Name] = l.Advertised

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 
@@ -102,7 +101,7 @@ func (c *conn) describeConsumers(
 		}
 	}
 	assignment := func(partitions []group.Partition) (a kmsg.Assignment) {
-		for id, indexes := range byTopicID(partitions) {
+		for id, indexes := range group.ByTopicID(partitions) {
 			if name, ok := names[id]; ok && c.sees(groupID, name) {
 				a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{
 					TopicID: id, Topic: c.front.shownName(name), Partitions: indexes,
@@ -130,27 +129,10 @@ func memberType(m *group.MemberDescription) int8 {
 	return consumerMember
 }
 
-// byTopicID yields the indexes of sorted partitions, topic by topic.
-func byTopicID(partitions []group.Partition) iter.Seq2[group.TopicID, []int32] {
-	return func(yield func(group.TopicID, []int32) bool) {
-		var indexes []int32
-		for i, p := range partitions {
-			indexes = append(indexes, p.Index)
-			if i+1 < len(partitions) && partitions[i+1].Topic == p.Topic {
-				continue
-			}
-			if !yield(p.Topic, indexes) {
-				return
-			}
-			indexes = nil
-		}
-	}
-}
-
 func handleDeleteGroups(ctx context.Context, c *conn, req *kmsg.DeleteGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	for _, id := range req.Groups {
-		code := c.groupCode(c.front.groups.Delete(ctx, c.groupCaller(), id))
+		code := c.groupCode(c.front.shares.Delete(ctx, c.groupCaller(), id))
 		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: code})
 	}
 	return resp

@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"geminga/pkg/frontend/kafka/topicconfig"
 )
 
 // IncrementalAlterConfigs changes the configs that it names, and keeps the others.
@@ -15,7 +13,7 @@ func handleIncrementalAlterConfigs(ctx context.Context, c *conn, req *kmsg.Incre
 		return configResource{r.ResourceType, r.ResourceName}
 	}
 	errs := administer(ctx, req.Resources, resourceOf, func(ctx context.Context, i int) error {
-		return c.alterConfigs(ctx, resourceOf(req.Resources[i]), req.ValidateOnly, func(configs topicconfig.Configs) error {
+		return c.alterConfigs(ctx, resourceOf(req.Resources[i]), req.ValidateOnly, func(configs editable) error {
 			seen := map[string]bool{}
 			for _, config := range req.Resources[i].Configs {
 				if seen[config.Name] {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/frontend/kafka/accessadmin"
+	"geminga/pkg/frontend/kafka/sharing"
 )
 
 // apiKey is a request that clients may send, in the versions from least to most.
@@ -75,6 +76,14 @@ func keyTable() []apiKey {
 		kmsg.DeleteGroups:           serve(0, 2, handleDeleteGroups),
 		kmsg.ConsumerGroupHeartbeat: serve(0, 1, handleConsumerGroupHeartbeat),
 		kmsg.ConsumerGroupDescribe:  serve(0, 1, handleConsumerGroupDescribe),
+
+		kmsg.ShareGroupHeartbeat:       serveShare(1, 1, (*sharing.Service).Heartbeat),
+		kmsg.ShareGroupDescribe:        serveShare(1, 1, (*sharing.Service).Describe),
+		kmsg.ShareFetch:                serve(1, 2, handleShareFetch),
+		kmsg.ShareAcknowledge:          serveShare(1, 2, (*sharing.Service).Acknowledge),
+		kmsg.DescribeShareGroupOffsets: serveShare(0, 1, (*sharing.Service).DescribeOffsets),
+		kmsg.AlterShareGroupOffsets:    serveShare(0, 0, (*sharing.Service).AlterOffsets),
+		kmsg.DeleteShareGroupOffsets:   serveShare(0, 0, (*sharing.Service).DeleteOffsets),
 
 		kmsg.AddPartitionsToTxn:   serve(0, 3, handleAddPartitionsToTxn),
 		kmsg.AddOffsetsToTxn:      serve(0, 4, handleAddOffsetsToTxn),

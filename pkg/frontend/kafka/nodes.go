@@ -34,6 +34,8 @@ type nodeRecord struct {
 	Numbers bool `json:"numbers,omitempty"`
 	// Imports says the same of a topic that has been copied from a Kafka.
 	Imports bool `json:"imports,omitempty"`
+	// Shares says the same of a topic that a share group has used.
+	Shares bool `json:"shares,omitempty"`
 }
 
 // node is a broker as the clients of one listener see it.
@@ -90,7 +92,7 @@ func (n *nodes) store(ctx context.Context) error {
 		r.ID = int32(out.Versions[0])
 	}
 	r.Incarnation, r.Listeners, r.Numbers = n.core.Options.Incarnation, n.own, true
-	r.Imports = true
+	r.Imports, r.Shares = true, true
 	if err := meta.Put(ctx, key, item.Version, r, metastore.ErrConflict); err != nil {
 		return err
 	}
@@ -163,6 +165,8 @@ func (n *nodes) awaitAllListen(ctx context.Context) bool {
 func (n *nodes) allNumber() bool { return n.all(func(r nodeRecord) bool { return r.Numbers }) }
 
 func (n *nodes) allImport() bool { return n.all(func(r nodeRecord) bool { return r.Imports }) }
+
+func (n *nodes) allShare() bool { return n.all(func(r nodeRecord) bool { return r.Shares }) }
 
 func (n *nodes) all(can func(nodeRecord) bool) bool {
 	older := func(m ownership.Member) bool {

@@ -32,6 +32,14 @@ func (c *conn) onCluster(ctx context.Context, need authz.Need) error {
 	return err
 }
 
+// aboutGroup marks a denial as one for a group, which has a code of its own.
+func aboutGroup(err error) error {
+	if isDenial(err) {
+		return fmt.Errorf("%w: %w", errNotForGroup, err)
+	}
+	return err
+}
+
 // asSuperuser returns nil if the client is one.
 func (c *conn) asSuperuser(ctx context.Context) error { return c.onCluster(ctx, authz.Superuser) }
 

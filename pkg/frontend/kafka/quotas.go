@@ -49,12 +49,12 @@ func (c *conn) withinQuota(maxBytes int32) int32 {
 // heldByQuota pauses the connection, and reports true, if a request has to wait.
 func (c *conn) heldByQuota(request kmsg.Key) bool {
 	changes := c.front.core.Catalog.Access.Limiter.Changes()
-	if changes == 0 || request != kmsg.Produce && request != kmsg.Fetch {
+	if changes == 0 || request != kmsg.Produce && !isFetch(request) {
 		return false
 	}
 	if changes != c.quota.changes { // also on a new connection, which so inherits the wait of the last one
 		key := quota.Producer
-		if request == kmsg.Fetch {
+		if isFetch(request) {
 			key = quota.Consumer
 		}
 		c.spend(key, 0)

@@ -19,7 +19,7 @@ func (f *Frontend) ForREST() *kafkaadmin.Service {
 	records := f.core.Catalog
 	return &kafkaadmin.Service{
 		Groups: &operate.Groups{
-			Coordinator: f.groups, Authorizer: records.Authorizer, TopicName: f.topicName,
+			Coordinator: f.groups, Shares: f.shares, Authorizer: records.Authorizer, TopicName: f.topicName,
 			Topic: func(ctx context.Context, name naming.TopicName) (group.Topic, error) {
 				t, err := records.Describe(ctx, name)
 				return asGroupTopic(t), err

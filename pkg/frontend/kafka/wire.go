@@ -116,6 +116,16 @@ func (w *writer) string(s []byte) {
 	w.b = append(w.b, s...)
 }
 
+// result writes an error code and its message, which may be null.
+func (w *writer) result(code int16, message *string) {
+	w.int16(code)
+	if message == nil {
+		w.stringLength(-1)
+		return
+	}
+	w.string([]byte(*message))
+}
+
 func (w *writer) noTags() {
 	if w.flexible {
 		w.b = append(w.b, 0)

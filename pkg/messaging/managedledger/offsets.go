@@ -58,6 +58,18 @@ func (m *ManagedLedger) UseImports(start int64, done func()) {
 	}, done)
 }
 
+// HasShares reports whether UseShares has succeeded, under any owner.
+func (m *ManagedLedger) HasShares() bool { return m.list.info.Offsets.Shared }
+
+// UseShares makes the builds that know no share groups refuse the list. UseOffsets must have succeeded, and done is as there.
+func (m *ManagedLedger) UseShares(done func()) {
+	m.assertCurrent()
+	m.list.change(func(info *ledgerlist.Info) {
+		info.Format = max(info.Format, ledgerlist.FormatShares)
+		info.Offsets.InUse, info.Offsets.Shared = true, true
+	}, done)
+}
+
 // ConfirmOwner stores the list, which fails if the log has a later owner. done is as in UseOffsets.
 func (m *ManagedLedger) ConfirmOwner(done func()) {
 	m.assertCurrent()

@@ -17,6 +17,10 @@ func (s *Subscription) Properties() map[string]string { return s.properties }
 
 // SetProperties replaces them all, and calls done when that is stored.
 func (s *Subscription) SetProperties(properties map[string]string, done func(error)) {
+	if s.share != nil { // they say that it is one
+		done(s.errShare())
+		return
+	}
 	s.properties = properties
 	if s.managed == nil {
 		done(nil)

@@ -11,6 +11,7 @@
 //	                              what moves its cursor               seek.go, skip.go, expiry.go, carry.go
 //	  backlogTracker              size and age of the backlog         backlog.go
 //	  txnAcks                     acknowledgements in transactions    txnacks.go
+//	  shareCursor                 one of Kafka's share groups         share.go, and package sharepartition
 //	  dispatcher                  reads entries and delivers them     dispatcher.go, read.go, dispatch.go
 //	    activeConsumer            Exclusive and Failover              failover*.go
 //	    roundRobin, chunkTracker  Shared                              roundrobin.go, chunks.go

@@ -39,6 +39,7 @@ type Topic interface {
 type Log interface {
 	LastReadable() ledger.Position
 	Next(p ledger.Position) ledger.Position
+	Floor(p ledger.Position) ledger.Position
 	BytesAfter(p ledger.Position) int64
 	Scan(exec *executor.Executor, from ledger.Position, visit func(ledger.Entry) bool, done func(error))
 }
@@ -46,6 +47,7 @@ type Log interface {
 // Env is shared by the subscriptions of a topic, across their executors. Only its atomic fields change.
 type Env struct {
 	Topic         Topic
+	Offsets       Offsets
 	TopicName     string
 	Partition     int // -1: the topic is no partition
 	Log           Log // nil: the topic is not persistent

@@ -35,8 +35,8 @@ func (s *Subscription) Evict(within, to ledger.Position, quota int64, done func(
 
 // ExpireIfIdle ends the subscription and has it removed, if it has had no consumer for so long. A limit of 0 is none.
 func (s *Subscription) ExpireIfIdle(limit time.Duration) {
-	idle := time.Since(s.lastActive)
-	inUse := len(s.dispatcher.consumers) > 0 || s.seeking || s.replicator || s.dispatcher.txns.any()
+	idle := time.Since(s.lastUse())
+	inUse := len(s.dispatcher.consumers) > 0 || s.seeking || s.replicator || s.dispatcher.txns.any() || s.hasShareMembers()
 	if limit > 0 && idle >= limit && !inUse {
 		s.log.Info("subscription expired", "idle", idle, "backlog", s.cursor.Backlog())
 		s.endAndRemove()
@@ -45,10 +45,10 @@ func (s *Subscription) ExpireIfIdle(limit time.Duration) {
 
 // IdleSince returns since when the subscription has had no consumer, or the zero time if it has one.
 func (s *Subscription) IdleSince() time.Time {
-	if len(s.dispatcher.consumers) > 0 {
+	if len(s.dispatcher.consumers) > 0 || s.hasShareMembers() {
 		return time.Time{}
 	}
-	return s.lastActive
+	return s.lastUse()
 }
 
 // SetIdleSince continues a period without consumers that has begun under an earlier owner of the topic.

@@ -35,7 +35,7 @@ func (c *Consumer) Seek(p ledger.Position, done func(error)) {
 // Reset is Consumer.Seek for an administrator. If p is a batch of so many messages, delivery begins after those that are passed.
 func (s *Subscription) Reset(p ledger.Position, passed, messages int32, done func(error)) {
 	var unacked ackSet
-	if passed > 0 && messages <= maxResetBatch && !s.opts.WholeBatchesOnly {
+	if passed > 0 && messages <= maxResetBatch && !s.opts.WholeBatchesOnly && s.share == nil {
 		unacked = make(ackSet, (messages+63)/64)
 		for i := passed; i < messages; i++ {
 			unacked[i/64] |= 1 << (i % 64)
@@ -70,6 +70,7 @@ func (s *Subscription) seek(p ledger.Position, unacked ackSet, done func(error))
 		}
 	}
 	defer s.notePosition(s.cursor.MarkDeleted(), true)
+	s.share.seeks(p)
 	if unacked == nil {
 		s.cursor.Seek(p, stored)
 	} else {

@@ -10,6 +10,7 @@ func (s *Subscription) SkipTo(p ledger.Position, done func(error)) {
 	before := s.cursor.MarkDeleted()
 	if before.Less(p) {
 		s.dispatcher.removeSkipped(p)
+		s.share.skips()
 	}
 	s.cursor.MarkDelete(p, done)
 	s.notePosition(before, false)

@@ -68,6 +68,7 @@ func (s *Subscription) stats(now time.Time, o topicstats.Options) *topicstats.Su
 	if n.hadConsumer {
 		st.Type = d.kind.String()
 	}
+	s.share.describe(st, now, o)
 	if !s.ended {
 		s.cursorStats(st, now, o)
 	}

@@ -51,6 +51,7 @@ type Subscription struct {
 	managed    *cursor.Cursor // the same as cursor; nil: not persistent
 	properties map[string]string
 	dispatcher dispatcher
+	share      *shareCursor // nil unless it is the subscription of one of Kafka's share groups
 	backlog    backlogTracker
 	counts     subCounters
 	deletes    []ledger.Position // scratch
@@ -126,7 +127,7 @@ func (s *Subscription) IsReplicator() bool { return s.replicator }
 func (s *Subscription) Executor() *executor.Executor { return s.exec }
 
 // HasConsumers reports that any is connected. Any goroutine.
-func (s *Subscription) HasConsumers() bool { return s.connected.Load() > 0 }
+func (s *Subscription) HasConsumers() bool { return s.connected.Load() > 0 || s.hasShareMembers() }
 
 // Ended reports that the subscription delivers nothing any more, and takes no consumer.
 func (s *Subscription) Ended() bool { return s.ended }
@@ -140,7 +141,11 @@ func (s *Subscription) Open(c *cursor.Cursor) error {
 	s.backlog = backlogTracker{exec: s.exec, log: s.env.Log, cursor: c, readQueues: &s.metrics.OldestReads}
 	s.properties = c.Properties()
 	s.lastActive = time.Now()
-	if err := s.recoverTxnAcks(); err != nil {
+	readNotes := s.recoverTxnAcks
+	if s.durable && s.properties[ShareProperty] != "" {
+		readNotes = s.openShare
+	}
+	if err := readNotes(); err != nil {
 		c.Close(nil)
 		return err
 	}
@@ -191,6 +196,9 @@ func (s *Subscription) Connect(r Request, done func(*Consumer, error)) {
 func (s *Subscription) admit(r *Request) (*Consumer, error) {
 	if s.replicator {
 		return s.add(r)
+	}
+	if s.share != nil {
+		return nil, s.errShare()
 	}
 	if limit := s.opts.MaxConsumersPerSubscription; limit > 0 && len(s.dispatcher.consumers) >= limit {
 		return nil, fmt.Errorf("%q has %d consumers: %w", s.name, limit, refusal.ErrTooManyConsumers)
@@ -257,6 +265,9 @@ func (s *Subscription) Unsubscribe(requester *Consumer, force bool) error {
 	if s.ended {
 		return fmt.Errorf("%q: %w", s.name, refusal.ErrNoSubscription)
 	}
+	if s.hasShareMembers() && !force {
+		return fmt.Errorf("%q has members of a share group: %w", s.name, refusal.ErrConsumerBusy)
+	}
 	for _, c := range s.dispatcher.consumers {
 		if c != requester && !force {
 			return fmt.Errorf("%q has other consumers: %w", s.name, refusal.ErrConsumerBusy)
@@ -287,4 +298,5 @@ func (s *Subscription) CloseCursor(done func(error)) { s.cursor.Close(done) }
 func (s *Subscription) end() {
 	s.ended, s.backlog.ended = true, true
 	s.dispatcher.close()
+	s.share.close()
 }

@@ -14,6 +14,7 @@
 //	  publisher           messages in flight, receipts        publish.go, and package dedup
 //	  offsetTracker       Kafka's offsets and producers       offsets*.go, brokerentry.go
 //	  kafkareaders.Set    Kafka's groups and fetchers         readers.go
+//	                      the subscriptions of share groups   shares.go
 //	  txnTracker          transactions, read limit, markers   txn*.go, and package participant
 //	  BacklogMonitor      TTL, quotas, subscription expiry    backlogmonitor.go, expiry.go, quota.go
 //	  MessageFinder       finds and reads stored messages     finder.go

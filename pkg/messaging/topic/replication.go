@@ -273,6 +273,8 @@ func (r *Replication) subscription(name string) (*subscription.Subscription, err
 		return nil, err
 	case name == "" || subs[0].IsReplicator() || !subs[0].Durable():
 		return nil, fmt.Errorf("%q is not a durable subscription of consumers: %w", name, refusal.ErrNotAllowed)
+	case subs[0].Share() != nil:
+		return nil, fmt.Errorf("%q is a share group's, whose position is not replicated: %w", name, refusal.ErrNotAllowed)
 	}
 	return subs[0], nil
 }

@@ -40,6 +40,7 @@ func (t *Topic) Stats(o topicstats.Options, done func(*topicstats.Topic)) {
 		if sub.BlockedOn == topicstats.ReasonTransaction {
 			sub.SetBlocking(cmp.Or(sub.BlockedByTransaction, t.txns.oldest(now)))
 		}
+		t.addShareLag(sub)
 		st.AddSubscription(name, sub)
 		if o.NoBacklogSize && t.name.IsPersistent() {
 			sub.BacklogSize = -1

@@ -16,6 +16,7 @@ type forSubscriptions struct{ t *Topic }
 func (t *Topic) setUpSubscriptionEnv() {
 	env := &t.subEnv
 	env.Topic = forSubscriptions{t}
+	env.Offsets = forSubscriptions{t}
 	env.TopicName = t.fullName
 	env.Partition = t.name.Partition
 	env.LastConfirmed = t.log.LastConfirmed

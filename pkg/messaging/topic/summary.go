@@ -61,7 +61,10 @@ type SubscriptionSummary struct {
 	Backlog      int64 `json:"backlog,omitempty"` // entries
 	BacklogBytes int64 `json:"backlogBytes,omitempty"`
 	OldestStored int64 `json:"oldestStored,omitempty"`
+	// ShareLag is nil unless the subscription is a share group's. It counts records.
+	ShareLag *int64 `json:"shareLag,omitempty"`
 
+	share      *topicstats.ShareGroup
 	first      ledger.Position
 	replicator bool
 }
@@ -171,9 +174,13 @@ func (t *Topic) beginSummary() {
 // summarize runs on the subscription's executor.
 func summarize(s *subscription.Subscription) SubscriptionSummary {
 	b := s.Backlog()
+	var share *topicstats.ShareGroup
+	if p := s.Share(); p != nil {
+		share = p.Figures()
+	}
 	return SubscriptionSummary{
 		IdleSince: topicstats.Millis(s.IdleSince()), Backlog: b.Entries, BacklogBytes: b.Bytes, first: b.First,
-		replicator: s.IsReplicator(),
+		replicator: s.IsReplicator(), share: share,
 	}
 }
 
@@ -187,8 +194,11 @@ func (t *Topic) storeSummary() {
 	for name, sub := range s.Subscriptions {
 		if sub.Backlog > 0 {
 			sub.OldestStored = topicstats.Millis(m.StoredAt(sub.first))
-			s.Subscriptions[name] = sub
 		}
+		if sub.share != nil {
+			sub.ShareLag = new(sub.share.Lag(t.endOfMessages(), sub.Backlog))
+		}
+		s.Subscriptions[name] = sub
 		cluster, _ := naming.ClusterOfSubscription(name)
 		if sub.replicator {
 			sub.IdleSince = 0

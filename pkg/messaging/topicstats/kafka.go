@@ -1,6 +1,7 @@
 package topicstats
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -82,3 +83,30 @@ func (st *Topic) kafkaSubscription(fetchers []kafkareaders.FetcherStats, o Optio
 
 // fetcherSerial returns a serial that Metrics.serial never gives out.
 func fetcherSerial(topic, fetcher uint64) uint64 { return 1<<63 | topic<<24 | fetcher&(1<<24-1) }
+
+// ShareGroup is what only the subscription of one of Kafka's share groups has. It counts since the topic was opened.
+type ShareGroup struct {
+	Rejected int64 `json:"rejected"`
+	// Dropped are the records that the group has given up at its limit of deliveries.
+	Dropped int64 `json:"dropped"`
+
+	Next       int64 `json:"-"` // the first offset that has never been delivered; -1: not known
+	Unfinished int64 `json:"-"` // before that
+}
+
+// Lag counts the records before an end that the group has not finished. While that is not known, it returns the entries in its
+// subscription's backlog.
+func (g *ShareGroup) Lag(end, entries int64) int64 {
+	if g.Next < 0 {
+		return entries
+	}
+	return g.Unfinished + max(0, end-g.Next)
+}
+
+// plus returns the sum of two, each of which may be nil.
+func (g *ShareGroup) plus(o *ShareGroup) *ShareGroup {
+	if g == nil || o == nil {
+		return cmp.Or(g, o)
+	}
+	return &ShareGroup{Rejected: g.Rejected + o.Rejected, Dropped: g.Dropped + o.Dropped, Next: -1}
+}

@@ -152,6 +152,7 @@ func (st *Delivery) merge(o *Delivery) {
 func (st *Subscription) merge(o *Subscription) {
 	st.Delivery.merge(&o.Delivery)
 	st.Index.merge(&o.Index)
+	st.ShareGroup = st.ShareGroup.plus(o.ShareGroup)
 	if st.Type == "None" {
 		st.Type, st.KeySharedMode, st.AllowOutOfOrderDelivery = o.Type, o.KeySharedMode, o.AllowOutOfOrderDelivery
 	}

@@ -17,6 +17,7 @@ type Metrics struct {
 	In, Out        Traffic
 	Searched       Traffic // entries read to find a time
 	Acked          atomic.Int64
+	ShareDropped   atomic.Int64 // see ShareGroup.Dropped
 	PublishLatency series.Summary
 
 	// OldestReads has, for each executor, the queue in which its subscriptions wait to read the age of their backlogs.

@@ -23,6 +23,7 @@ const (
 	ReasonTransaction         Reason = "transaction"
 	ReasonDelayed             Reason = "delayed"
 	ReasonUnacked             Reason = "unacknowledged"
+	ReasonShareMembers        Reason = "shareGroupMembers"
 )
 
 // Text is the reason in words.
@@ -46,5 +47,6 @@ func (r Reason) Text() string {
 		ReasonTransaction:         "messages wait for the end of a transaction",
 		ReasonDelayed:             "messages wait for their time of delivery",
 		ReasonUnacked:             "all messages are delivered and not acknowledged",
+		ReasonShareMembers:        "the members of the share group have yet to fetch or acknowledge the records",
 	}[r]
 }

@@ -161,6 +161,7 @@ type Subscription struct {
 	unusedSubscriptionStats
 
 	BlockedByTransaction *BlockingTransaction `json:"blockedByTransaction,omitempty"` // with ReasonTransaction
+	ShareGroup           *ShareGroup          `json:"shareGroup,omitempty"`
 
 	Consumers              []Consumer        `json:"consumers"`
 	SubscriptionProperties map[string]string `json:"subscriptionProperties"`

@@ -28,7 +28,7 @@ func (j *Job) readGroups(ctx context.Context, s *survey) (err error) {
 		maps.DeleteFunc(g.Offsets, func(p kafkaclient.Partition, _ kafkaclient.Committed) bool { return s.partition(p) == nil })
 		switch {
 		case g.Type == "share":
-			s.findings.Add(migration.Gap, "Geminga has no share groups. Let them finish on Kafka.", id)
+			s.findings.Add(migration.Gap, "The progress of share groups is not moved. Let them finish on Kafka.", id)
 			fallthrough
 		case len(g.Offsets) == 0:
 			delete(s.groups, id)

@@ -44,6 +44,7 @@ import (
 //	/backup/…                                         the lease, the jobs and the status of backups
 //	/kafka/grouplogs/<partition>                      managedledger's info for a log of Kafka's groups
 //	/transactions/logs/<coordinator>                  managedledger's info for the log of a transaction coordinator
+//	/kafka/groupconfigs/<group>                       the configs of a share group
 //	/kafka/groupoffsets/<partition>/<topic>           a recent copy of that log's offsets in a topic, for stats
 //
 // Each <part> is escaped (Escape), so it holds no slash and is not empty: the parts of a key can be told apart, no two

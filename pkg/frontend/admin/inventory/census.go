@@ -66,7 +66,7 @@ func (c *commitWatch) openPart(name string, st *topicstats.Topic, now time.Time)
 			Name: id, Type: of.Type, Durable: of.IsDurable, Backlog: of.MsgBacklog, BacklogBytes: max(0, of.BacklogSize),
 			BacklogAgeSeconds: of.BacklogAge,
 			Unacked:           of.UnackedMessages, Delayed: of.MsgDelayed, Consumers: of.ConsumerCount, MsgRateOut: of.MsgRateOut,
-			AckRate: of.MessageAckRate, State: Empty,
+			AckRate: of.MessageAckRate, State: Empty, ShareGroup: of.ShareGroup != nil,
 		}
 		idle, moved := progressOf(of, now)
 		reason := of.BlockedOn
@@ -112,6 +112,9 @@ func closedPart(name string, summary *topic.Summary, groups []kafkareaders.Group
 	for id, of := range summary.Subscriptions {
 		s := Subscription{
 			Name: id, Durable: true, Backlog: of.Backlog, BacklogBytes: of.BacklogBytes, BacklogAgeSeconds: -1, State: Empty,
+		}
+		if of.ShareLag != nil {
+			s.ShareGroup, s.Backlog = true, *of.ShareLag
 		}
 		if s.Backlog > 0 {
 			s.State, s.Reason = Stuck, string(topicstats.ReasonNoConsumers)

@@ -54,6 +54,8 @@ func wordsOf(reason topicstats.Reason) words {
 	return map[topicstats.Reason]words{
 		topicstats.ReasonNoConsumers: {"No consumer is connected.",
 			"Start a consumer with this subscription. If nobody needs it any more, delete it: it keeps its messages on the disks."},
+		topicstats.ReasonShareMembers: {"The members of the share group have yet to fetch or acknowledge the records.",
+			"If this lasts, look for members that hold records without acknowledging them, and for an open transaction."},
 		topicstats.ReasonStorage: {"The bookies do not give the next messages; the broker keeps trying.",
 			"Check that the bookies run and that every group has a leader."},
 		topicstats.ReasonObjectStore: {"The next messages are in an object store, which has not given them yet.",

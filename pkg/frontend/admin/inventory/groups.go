@@ -32,6 +32,8 @@ func (s *Snapshot) Groups(v Viewer) Groups {
 		for _, sub := range t.subscriptions {
 			if sub.Type == typeKafka {
 				groups[*sub.Group] = append(groups[*sub.Group], groupShare{t, sub})
+			} else if sub.ShareGroup {
+				groups[sub.Name] = append(groups[sub.Name], groupShare{t, sub})
 			}
 		}
 	}

@@ -62,14 +62,21 @@ func positionsOf(g *kafkaadmin.Group) []Position {
 	byKey := map[key]Position{}
 	for topic, offsets := range g.Offsets {
 		for partition, offset := range offsets {
-			byKey[key{topic, partition}] = Position{Offset: &offset}
+			p := Position{Offset: &offset}
+			if lag, known := g.Lags[topic][partition]; known {
+				p.Lag = &lag
+			}
+			byKey[key{topic, partition}] = p
 		}
 	}
 	for _, m := range g.Members {
 		for topic, partitions := range m.Partitions {
 			for _, partition := range partitions {
-				k := key{topic, partition}
-				byKey[k] = Position{Offset: byKey[k].Offset, Member: m.ID}
+				p := byKey[key{topic, partition}]
+				if g.Type != "share" { // there all members read it
+					p.Member = m.ID
+				}
+				byKey[key{topic, partition}] = p
 			}
 		}
 	}
@@ -111,7 +118,7 @@ func (c *Cluster) addRange(ctx context.Context, t catalog.TopicInfo, p *Position
 		return err
 	}
 	p.Start, p.End = &r.Start, &r.End
-	if p.Offset != nil {
+	if p.Offset != nil && p.Lag == nil {
 		p.Lag = new(max(0, r.End-*p.Offset))
 	}
 	return nil

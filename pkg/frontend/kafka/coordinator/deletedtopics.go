@@ -36,14 +36,14 @@ func (c *Coordinator) forgetDeleted(ctx context.Context, p *partition, topics []
 
 // forgetDeletedTopicsOf reports whether a group had offsets in a deleted topic.
 func (c *Coordinator) forgetDeletedTopicsOf(ctx context.Context, p *partition, groupID string) bool {
-	offsets, err := statelog.Ask(ctx, p, func(_ time.Time, answer func([]group.Offset)) {
+	topics, err := statelog.Ask(ctx, p, func(_ time.Time, answer func([]group.TopicRef)) {
 		offsets, _ := p.Machine.Offsets(group.Member{Group: groupID, Generation: -1})
-		answer(offsets)
+		answer(append(topicsOf(offsets), p.Machine.Describe(groupID).Shared...))
 	})
 	if err != nil {
 		return false
 	}
-	gone, err := c.forgetDeleted(ctx, p, topicsOf(offsets))
+	gone, err := c.forgetDeleted(ctx, p, topics)
 	return err == nil && len(gone) > 0
 }
 

@@ -7,6 +7,7 @@
 //
 //	requests and who may send them   requests.go, access.go
 //	offsets in transactions          transactions.go
+//	share groups                     shares.go
 //	chores of a partition            coordinator.go, deletedtopics.go, publish.go
 //
 // Promises:

@@ -76,7 +76,7 @@ func (s *Groups) checkJoin(r *Join) Code {
 		return InvalidGroupID
 	case r.SessionTimeout < s.opts.MinSessionTimeout || r.SessionTimeout > s.opts.MaxSessionTimeout:
 		return InvalidSessionTimeout
-	case r.ProtocolType == "" || len(r.Protocols) == 0:
+	case r.ProtocolType == "" || len(r.Protocols) == 0, g != nil && g.sharers.isShare:
 		return InconsistentGroupProtocol
 	case s.hostOf(r.Member) != nil:
 		return g.consumers.admitsGuest(r)

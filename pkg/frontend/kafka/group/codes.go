@@ -7,6 +7,7 @@ type Code int16
 const (
 	OK                        Code = 0
 	OffsetMetadataTooLarge    Code = 12
+	CoordinatorLoading        Code = 14
 	IllegalGeneration         Code = 22
 	InconsistentGroupProtocol Code = 23
 	InvalidGroupID            Code = 24
@@ -26,3 +27,6 @@ const (
 	UnsupportedAssignor       Code = 112
 	StaleMemberEpoch          Code = 113
 )
+
+// HasSubscriptions is no code of Kafka's. It says that a share group cannot be deleted before its subscriptions are.
+const HasSubscriptions Code = -932

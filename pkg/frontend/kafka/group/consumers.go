@@ -3,6 +3,7 @@ package group
 import (
 	"bytes"
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 )
@@ -22,6 +23,23 @@ type Partition struct {
 
 func comparePartitions(a, b Partition) int {
 	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Index, b.Index))
+}
+
+// ByTopicID yields the indexes of sorted partitions, topic by topic.
+func ByTopicID(partitions []Partition) iter.Seq2[TopicID, []int32] {
+	return func(yield func(TopicID, []int32) bool) {
+		var indexes []int32
+		for i, p := range partitions {
+			indexes = append(indexes, p.Index)
+			if i+1 < len(partitions) && partitions[i+1].Topic == p.Topic {
+				continue
+			}
+			if !yield(p.Topic, indexes) {
+				return
+			}
+			indexes = nil
+		}
+	}
 }
 
 // partitions is a sorted set. It is replaced, never changed.
@@ -80,8 +98,11 @@ const (
 	awayEpoch  = -2 // a static member keeps its partitions until it is back, or its session ends
 )
 
-// Subscription returns what a member of the consumer protocol has last asked for.
+// Subscription returns what a member of the consumer protocol or of a share group has last asked for.
 func (s *Groups) Subscription(who Member) Subscription {
+	if g := s.byID[who.Group]; g != nil && g.sharers.members[who.ID] != nil {
+		return Subscription{Names: g.sharers.members[who.ID].names}
+	}
 	if g := s.byID[who.Group]; g != nil && g.consumers.members[who.ID] != nil {
 		return g.consumers.members[who.ID].subscription
 	}

@@ -50,6 +50,8 @@ func (s *Groups) ConsumerHeartbeat(now time.Time, r ConsumerHeartbeat) ConsumerR
 	g := s.byID[r.Group]
 	wasClassic := g != nil && len(g.classic.members) > 0
 	switch {
+	case g != nil && g.sharers.isShare:
+		return refusal(GroupIDNotFound, "Group %.200s is not a consumer group.", r.Group)
 	case wasClassic:
 		if refused := g.classic.becomeGuests(now, &r); refused.Code != OK {
 			return refused

@@ -4,6 +4,7 @@ package group
 const (
 	TypeClassic  = "classic"
 	TypeConsumer = "consumer"
+	TypeShare    = "share"
 	StateDead    = "Dead"
 )
 
@@ -21,6 +22,7 @@ type Description struct {
 	Protocol   string // or assignor
 	Members    []MemberDescription
 	Owners     []string
+	Shared     []TopicRef // the topics of a share group
 }
 
 // MemberDescription has the fields of its group's protocol.
@@ -48,6 +50,12 @@ func (s *Groups) List() []Summary {
 }
 
 func (g *group) summary() Summary {
+	if g.sharers.isShare && g.empty() {
+		return Summary{g.id, TypeShare, phaseNames[empty], TypeShare}
+	}
+	if g.sharers.isShare {
+		return Summary{g.id, TypeShare, phaseNames[stable], TypeShare}
+	}
 	if !g.isConsumer {
 		return Summary{g.id, TypeClassic, phaseNames[g.classic.phase], g.classic.protocolType}
 	}
@@ -70,9 +78,12 @@ func (s *Groups) Describe(id string) Description {
 		return Description{Summary: Summary{ID: id, State: StateDead}}
 	}
 	d := Description{Summary: g.summary(), Generation: g.classic.generation, Owners: g.currentOwners()}
-	if g.isConsumer {
+	switch {
+	case g.sharers.isShare:
+		g.sharers.describe(&d)
+	case g.isConsumer:
 		d.Generation, d.Protocol = g.consumers.epoch, g.consumers.assignor()
-	} else if g.classic.phase == stable {
+	case g.classic.phase == stable:
 		d.Protocol = g.classic.protocol
 	}
 	for _, m := range inOrder(g.classic.members) {

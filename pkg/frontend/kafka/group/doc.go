@@ -14,6 +14,7 @@
 //	classic   the classic protocol                         classic.go, classic_join.go, classic_sync.go
 //	consumers the consumer protocol                        consumers.go, consumers_heartbeat.go, assignors.go
 //	guest     a classic member among consumers             mixed.go, mixed_convert.go, mixed_wire.go
+//	sharers   share groups                                 sharers.go, sharers_admin.go, sharers_records.go
 //	offsets   commits, their deletion and expiry           offsets.go
 //	pending   offsets in open transactions                 pending.go
 //	positions what topics keep for the groups              positions.go, subscribed.go

@@ -31,12 +31,13 @@ type Member struct {
 	Generation int32  // in the consumer protocol, the member's epoch
 }
 
-// group has members in at most one of classic and consumers.
+// group has members in at most one of classic, consumers and sharers.
 type group struct {
 	set        *Groups
 	id         string
 	classic    classic
 	consumers  consumers
+	sharers    sharers
 	isConsumer bool      // its members are in consumers, or were
 	changedAt  time.Time // see membersChanged; zero: it never had members
 	offsets    map[string]*topicOffsets
@@ -64,6 +65,7 @@ func (s *Groups) getOrAdd(id string) *group {
 		g.subscribed = map[string]bool{}
 		g.classic = classic{group: g, members: map[string]*classicMember{}, pending: map[string]time.Time{}}
 		g.consumers = consumers{group: g, members: map[string]*consumer{}}
+		g.sharers = sharers{group: g, members: map[string]*sharer{}, topics: map[string]TopicID{}, reserved: map[string]time.Time{}}
 		s.byID[id] = g
 	}
 	return g
@@ -94,6 +96,7 @@ func (s *Groups) Resume(now time.Time) {
 	for _, g := range inOrder(s.byID) {
 		g.classic.resume(now)
 		g.consumers.resume(now)
+		g.sharers.resume(now)
 		for _, topic := range g.currentScope().subscribed { // an older build has not noted them
 			g.noteSubscribed(topic)
 		}
@@ -116,6 +119,8 @@ func (s *Groups) Delete(id string) Code {
 		return GroupIDNotFound
 	case !g.empty() || len(g.pending) > 0:
 		return NonEmptyGroup
+	case len(g.sharers.topics) > 0:
+		return HasSubscriptions
 	default:
 		g.remove()
 		return OK
@@ -126,9 +131,10 @@ func (g *group) tick(now time.Time) {
 	g.due = time.Time{}
 	g.classic.tick(now)
 	g.consumers.tick(now)
+	g.sharers.tick(now)
 	g.expireOffsets(now)
 	g.expireSubscribed(now)
-	unused := g.empty() && len(g.offsets)+len(g.subscribed)+len(g.pending)+len(g.classic.pending) == 0
+	unused := g.empty() && len(g.offsets)+len(g.subscribed)+len(g.pending)+len(g.classic.pending)+len(g.sharers.topics) == 0
 	if unused && g.reached(now, g.changedAt.Add(keepEmptyFor)) {
 		g.remove()
 	}
@@ -150,7 +156,9 @@ func (g *group) tickAt(t time.Time) time.Time {
 	return t
 }
 
-func (g *group) empty() bool { return len(g.classic.members)+len(g.consumers.members) == 0 }
+func (g *group) empty() bool {
+	return len(g.classic.members)+len(g.consumers.members)+len(g.sharers.members) == 0
+}
 
 // membersChanged follows every change of who the members are or of what they subscribe to.
 func (g *group) membersChanged(now time.Time) {

@@ -76,6 +76,8 @@ func compareOffsets(a, b Offset) int {
 func (s *Groups) checkCommit(now time.Time, r Commit) Code {
 	from := r.Member
 	switch g := s.byID[from.Group]; {
+	case g != nil && g.sharers.isShare:
+		return GroupIDNotFound
 	case from.Generation < 0 && (g == nil || g.empty()):
 		return OK
 	case g == nil:
@@ -136,7 +138,7 @@ func (g *group) eachOffset(visit func(topic string, id TopicID, partition int32,
 func (s *Groups) DeleteOffsets(now time.Time, id string, partitions map[string][]int32) (subscribed []string, _ Code) {
 	g := s.byID[id]
 	switch {
-	case g == nil:
+	case g == nil || g.sharers.isShare:
 		return nil, GroupIDNotFound
 	case g.currentScope().opaque:
 		return nil, NonEmptyGroup
@@ -170,6 +172,9 @@ func (s *Groups) CommittedTopics() []TopicRef {
 		for name, t := range g.offsets {
 			refs[TopicRef{name, t.id}] = true
 		}
+		for name, id := range g.sharers.topics {
+			refs[TopicRef{name, id}] = true
+		}
 	}
 	return slices.Collect(maps.Keys(refs))
 }
@@ -177,6 +182,7 @@ func (s *Groups) CommittedTopics() []TopicRef {
 // ForgetTopic deletes all groups' offsets in a topic that has been deleted.
 func (s *Groups) ForgetTopic(now time.Time, topic TopicRef) {
 	for _, g := range inOrder(s.byID) {
+		g.sharers.forget(now, topic)
 		if t := g.offsets[topic.Name]; t != nil && t.id == topic.ID {
 			for _, p := range slices.Sorted(maps.Keys(t.partitions)) {
 				g.deleteOffset(topic.Name, p)

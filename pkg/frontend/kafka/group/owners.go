@@ -47,5 +47,8 @@ func (g *group) memberRoles() (roles []string) {
 	for _, m := range g.consumers.members {
 		roles = append(roles, m.client.Role)
 	}
+	for _, m := range g.sharers.members {
+		roles = append(roles, m.client.Role)
+	}
 	return slices.DeleteFunc(sortedSet(roles), func(role string) bool { return role == "" })
 }

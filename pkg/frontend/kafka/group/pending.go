@@ -68,6 +68,8 @@ func (s *Groups) CommitIn(t Transaction, r Commit) Code {
 func (s *Groups) checkProducer(r Commit) Code {
 	from := r.Member
 	switch g := s.byID[from.Group]; {
+	case g != nil && g.sharers.isShare:
+		return GroupIDNotFound
 	case from.Generation < 0 && from.ID == "" && from.InstanceID == "":
 		return OK
 	case g == nil:

@@ -9,6 +9,8 @@ type Position struct {
 	Committed time.Time       // of the latest offset
 	Offsets   map[int32]int64 // by partition
 	Members   []Client        // those that subscribe to the topic, in the order of their ids
+	IsShare   bool            // then it has only Owners
+	Owners    []string
 }
 
 // Positions returns those of all groups, in no order, with the latest Revision.
@@ -27,6 +29,9 @@ func (s *Groups) Positions() (all []Position, revision uint64) {
 				}
 			}
 			all = append(all, at)
+		}
+		for name, id := range g.sharers.topics {
+			all = append(all, Position{Group: g.id, Topic: TopicRef{name, id}, IsShare: true, Owners: g.currentOwners()})
 		}
 		for name := range g.subscribed {
 			if g.offsets[name] == nil {

@@ -51,6 +51,7 @@ func (s *Groups) Snapshot() []byte {
 		for _, m := range inOrder(g.consumers.members) {
 			c.consumer(g.id, m)
 		}
+		g.sharers.snapshot(&c)
 		g.eachOffset(func(topic string, id TopicID, partition int32, o committed) { c.offset(g.id, topic, id, partition, o) })
 		for _, topic := range slices.Sorted(maps.Keys(g.subscribed)) {
 			c.offsetRemoved(g.id, topic, subscribedPartition)
@@ -112,6 +113,7 @@ func (g *group) apply(k kind, c *codec) {
 		c.Text(&name)
 		delete(g.classic.members, name)
 		delete(g.consumers.members, name)
+		delete(g.sharers.members, name)
 	case offsetPut:
 		var id TopicID
 		var o committed
@@ -123,7 +125,7 @@ func (g *group) apply(k kind, c *codec) {
 		g.dropOffset(name, partition)
 		g.applySubscribed(name, partition)
 		g.applyOwner(name, partition)
-		if partition == guestPartition && !g.applyGuest(name) {
+		if !g.applyWrapped(name, partition) {
 			c.Fail()
 		}
 	case pendingPut:
@@ -247,6 +249,19 @@ func (c *codec) consumer(group string, m *consumer) {
 		m.guest.fields(&inner, &m.id)
 		c.offsetRemoved(group, string(inner.B), guestPartition)
 	}
+}
+
+// applyWrapped takes the fields of a record that removes an offset, and reports whether they could be read.
+func (g *group) applyWrapped(fields string, partition int32) bool {
+	switch partition {
+	case guestPartition:
+		return g.applyGuest(fields)
+	case shareHeaderPartition:
+		return g.sharers.applyHeader(fields)
+	case sharerPartition:
+		return g.sharers.applyMember(fields)
+	}
+	return true
 }
 
 func (g *group) applyGuest(fields string) bool {

@@ -44,6 +44,14 @@ func (g *group) currentScope() *Scope {
 		}
 	}
 	sc.subscribed = slices.Sorted(maps.Keys(topics))
+	for _, m := range g.sharers.members {
+		for _, t := range m.topics {
+			topics[t.Name] = true
+		}
+	}
+	for name := range g.sharers.topics {
+		topics[name] = true
+	}
 	for _, p := range g.pending {
 		for _, o := range p.offsets {
 			topics[o.Topic] = true

@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/frontend/kafka/sharing"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
@@ -21,6 +22,7 @@ import (
 // Groups implements kafkaadmin.Groups.
 type Groups struct {
 	Coordinator *coordinator.Coordinator
+	Shares      *sharing.Service
 	Authorizer  *catalog.Authorizer
 	// TopicName translates what a client calls a topic.
 	TopicName func(string) (naming.TopicName, error)
@@ -104,7 +106,10 @@ func (g *Groups) Describe(ctx context.Context, id auth.Identity, groupID string)
 			Partitions: g.partitionsOf(m, d.ProtocolType),
 		})
 	}
-	return shown, nil
+	if d.Type == group.TypeShare {
+		err = g.addShareOffsets(ctx, id, &d, &shown)
+	}
+	return shown, err
 }
 
 func fromOutside(groupID string) group.Member { return group.Member{Group: groupID, Generation: -1} }
@@ -139,6 +144,7 @@ func (g *Groups) partitionsOf(m *group.MemberDescription, protocolType string) m
 // Commit implements kafkaadmin.Groups.
 func (g *Groups) Commit(ctx context.Context, id auth.Identity, groupID string, offsets kafkaadmin.Offsets) error {
 	commit := group.Commit{Member: fromOutside(groupID)}
+	var positions []*sharing.Position
 	for topic, byPartition := range offsets {
 		name, err := g.consumable(ctx, id, topic, groupID)
 		if err != nil {
@@ -155,11 +161,16 @@ func (g *Groups) Commit(ctx context.Context, id auth.Identity, groupID string, o
 			commit.Offsets = append(commit.Offsets, group.Offset{
 				Topic: t.Name, TopicID: t.ID, Partition: int32(partition), Offset: offset, LeaderEpoch: -1,
 			})
+			at := &sharing.Position{Topic: t, Partition: int32(partition)}
+			at.Start, positions = offset, append(positions, at)
 		}
 	}
 	code, err := g.Coordinator.Commit(ctx, g.caller(id), commit)
 	if err != nil {
 		return err
+	}
+	if code == group.GroupIDNotFound { // only a share group refuses a commit so
+		return g.moveShare(ctx, id, groupID, positions)
 	}
 	return refusal(groupID, code)
 }
@@ -169,7 +180,7 @@ func (g *Groups) Delete(ctx context.Context, id auth.Identity, groupID string, t
 	if len(topics) > 0 {
 		return g.deleteOffsets(ctx, id, groupID, topics)
 	}
-	code, err := g.Coordinator.Delete(ctx, g.caller(id), groupID)
+	code, err := g.Shares.Delete(ctx, g.caller(id), groupID)
 	if err != nil {
 		return err
 	}
@@ -178,6 +189,9 @@ func (g *Groups) Delete(ctx context.Context, id auth.Identity, groupID string, t
 
 func (g *Groups) deleteOffsets(ctx context.Context, id auth.Identity, groupID string, topics []string) error {
 	who := g.caller(id)
+	if d, err := g.Coordinator.Describe(ctx, who, groupID); err == nil && d.Type == group.TypeShare {
+		return g.deleteShareOffsets(ctx, id, &d, topics)
+	}
 	offsets, _, err := g.Coordinator.Offsets(ctx, who, fromOutside(groupID))
 	if err != nil {
 		return err

@@ -3,7 +3,7 @@ package cursor
 import "geminga/pkg/messaging/managedledger/logerror"
 
 // Notes are bytes that a cursor's user has stored with the acknowledgements, in the same records. They are never left out of one.
-// Only a log for which UseTransactions has succeeded may have any.
+// Only a log for which UseTransactions or UseShares has succeeded may have any.
 
 // maxNewNotes bounds the notes of a delta.
 const maxNewNotes = 1 << 20

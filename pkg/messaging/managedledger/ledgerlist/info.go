@@ -93,7 +93,8 @@ func Decode(b []byte) (Info, error) {
 	if err := json.Unmarshal(b, &info); err != nil {
 		return Info{}, fmt.Errorf("%w: ledger list: %w", logerror.ErrCorrupt, err)
 	}
-	if !slices.Contains([]string{"", FormatOffsets, FormatTransactions, FormatNumbered, FormatStores, FormatImports}, info.Format) {
+	known := []string{"", FormatOffsets, FormatTransactions, FormatNumbered, FormatStores, FormatImports, FormatShares}
+	if !slices.Contains(known, info.Format) {
 		return Info{}, fmt.Errorf("%w: ledger list: format %q is of a later build", logerror.ErrCorrupt, info.Format)
 	}
 	for i, l := range info.Ledgers {

@@ -17,6 +17,9 @@ const FormatNumbered = "4"
 // the copy, and misread its aborted records.
 const FormatImports = "6"
 
+// FormatShares is Info.Format once a share group has used the log. Builds without it cannot read the notes of its cursor.
+const FormatShares = "7"
+
 // Offsets is the part of the list for a log whose messages have Kafka's offsets. The offsets themselves are in the entries.
 type Offsets struct {
 	FirstLedger ledger.ID `json:"firstLedger"` // the entries of earlier ledgers carry none; 0: the log has no offsets
@@ -26,6 +29,7 @@ type Offsets struct {
 	Checkpoint  Checkpoint `json:"checkpoint,omitzero"`
 	InUse       bool       `json:"inUse,omitempty"`    // says what formatOffsets does, in a list of a later format
 	Imported    bool       `json:"imported,omitempty"` // see FormatImports
+	Shared      bool       `json:"shared,omitempty"`   // see FormatShares
 	// Compactions are marks: the time at which the log up to each had been compacted.
 	Compactions []byte `json:"compactions,omitempty"`
 

@@ -1,0 +1,119 @@
+package serving
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"geminga/pkg/broker/catalog"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/sharepartition"
+	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/messaging/topic"
+	"geminga/pkg/sys/jobs"
+)
+
+// CheckShareGroupID returns an error for an id that cannot be the name of a subscription.
+func CheckShareGroupID(id string) error {
+	_, reserved := naming.ClusterOfSubscription(id)
+	if CheckSubscriptionName(id) != nil || reserved || id == naming.CompactionSubscription {
+		return fmt.Errorf("%w: the id of a share group has 1 to %d bytes, and is none that Pulsar keeps for its own subscriptions",
+			ErrBadName, maxSubscriptionName)
+	}
+	return nil
+}
+
+// OpenShare returns the part of a share group in a topic that OpenLog has returned. For a group that is new there, it asks begin
+// for the first offset. It blocks, and checks no permission.
+func (lt *Loaded) OpenShare(ctx context.Context, groupID string, begin func() (int64, error)) (*sharepartition.Partition, error) {
+	if err := lt.maySubscribe(subscription.Shared); err != nil {
+		return nil, err
+	}
+	p, err := lt.existingShare(ctx, groupID)
+	if !errors.Is(err, refusal.ErrNoSubscription) {
+		return p, err
+	}
+	if !lt.policies.Load().AutoSubscriptionCreation.Allow {
+		return nil, fmt.Errorf("%s creates no subscription by itself, so set the offsets of the share group first: %w", lt.FullName,
+			refusal.ErrNotAllowed)
+	}
+	offset, err := begin()
+	if err == nil {
+		err = lt.startShare(ctx, topic.ShareStart{Group: groupID, Offset: offset, OnlyIfNew: true})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return lt.existingShare(ctx, groupID)
+}
+
+func (lt *Loaded) existingShare(ctx context.Context, groupID string) (*sharepartition.Partition, error) {
+	return jobs.Await(ctx, "open a share group", func(done func(*sharepartition.Partition, error)) {
+		lt.Exec.PostFunc(func() { lt.Topic.OpenShare(groupID, done) })
+	})
+}
+
+func (lt *Loaded) startShare(ctx context.Context, start topic.ShareStart) error {
+	return jobs.AwaitErr(ctx, "move a share group", func(done func(error)) {
+		lt.Exec.PostFunc(func() { lt.Topic.StartShare(start, done) })
+	})
+}
+
+// ShareProgress returns how far a share group has come in a partition, or nil if it has not begun there.
+func (s *Subscriptions) ShareProgress(
+	ctx context.Context, name naming.TopicName, groupID string,
+) (*sharepartition.Progress, error) {
+	err := s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.HasShare(groupID, done) })
+	if errors.Is(err, refusal.ErrNoSubscription) || errors.Is(err, topic.ErrNameTaken) || errors.Is(err, catalog.ErrNoSuchTopic) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	lt, log, err := s.caller.loaded.openLog(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	p, err := lt.existingShare(ctx, groupID)
+	if err != nil {
+		return nil, err
+	}
+	progress, err := p.Progress(ctx, log)
+	if err == nil {
+		err = lt.topics.owners.Confirm(ctx, lt.Bundle)
+	}
+	return &progress, transientIfClosed(err)
+}
+
+// MoveShare makes a share group go on at an offset of a partition, and forgets its deliveries there.
+func (s *Subscriptions) MoveShare(ctx context.Context, name naming.TopicName, groupID string, offset int64) error {
+	if err := CheckShareGroupID(groupID); err != nil {
+		return err
+	}
+	lt, _, err := s.caller.loaded.openLog(ctx, name)
+	if err == nil {
+		err = lt.startShare(ctx, topic.ShareStart{Group: groupID, Offset: offset})
+	}
+	if errors.Is(err, offsetlog.ErrOutOfRange) {
+		return fmt.Errorf("%w: %w", refusal.ErrNotAllowed, err)
+	}
+	return transientIfClosed(err)
+}
+
+// DeleteShare deletes what a partition has of a share group.
+func (s *Subscriptions) DeleteShare(ctx context.Context, name naming.TopicName, groupID string) error {
+	err := s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.DeleteShare(groupID, done) })
+	if errors.Is(err, catalog.ErrNoSuchTopic) {
+		return nil
+	}
+	return err
+}
+
+func transientIfClosed(err error) error {
+	if errors.Is(err, offsetlog.ErrClosed) {
+		return errClosedMeanwhile
+	}
+	return err
+}

@@ -1,0 +1,106 @@
+package sharestate
+
+// maxOvershoot is by how many records the rest of a batch may exceed Claim.MaxLocks. It bounds the size of a state.
+const maxOvershoot = 1 << 16
+
+// Claim is one fetch of a member. It may go through several partitions, and counts what it has got.
+type Claim struct {
+	Holder        Holder
+	Until         int64 // when its locks expire
+	MaxRecords    int64
+	Strict        bool  // MaxRecords also cuts a batch
+	MaxLocks      int64 // bounds the unfinished records of a partition
+	DeliveryLimit int16
+
+	Records int64
+	Again   int64 // of them, those that have been delivered before
+	alone   bool
+}
+
+// Full reports that the claim takes no further batch.
+func (c *Claim) Full() bool { return c.alone || c.Records >= c.MaxRecords }
+
+func (c *Claim) isLast(r *run) bool { return r.deliveries+1 >= c.DeliveryLimit }
+
+func (c *Claim) mayTake(r *run) bool { return r.holder == 0 && (c.Records == 0 || !c.isLast(r)) }
+
+// Acquired is records that a member has got.
+type Acquired struct {
+	First, Last int64
+	Deliveries  int16 // with this one
+}
+
+// Next returns the first offset that a claim could acquire, from an offset on. It is false if the claim has to wait for room.
+func (s *State) Next(from int64, c *Claim) (offset int64, ok bool) {
+	rest := s.from(from)
+	for i := range rest {
+		if c.mayTake(&rest[i]) {
+			return max(from, rest[i].first), true
+		}
+	}
+	return s.end, s.unfinished < c.MaxLocks
+}
+
+// Acquire locks what it can of the records from first to before next, which belong to one batch, and appends them to got. begun
+// says that the claim has got an earlier part of that batch. first must not lie beyond End.
+func (s *State) Acquire(first, next int64, begun bool, c *Claim, got []Acquired) []Acquired {
+	before := c.Records
+	got = s.acquireAgain(first, next, begun, c, got)
+	begun = begun || c.Records > before
+	n := min(next-s.end, c.room(begun), c.MaxLocks+maxOvershoot-s.unfinished)
+	if n > 0 && first <= s.end && (begun || s.unfinished < c.MaxLocks) {
+		s.add(run{s.end, s.end + n, condition{holder: c.Holder, until: c.Until, deliveries: 1}})
+		got = c.count(got, Acquired{s.end, s.end + n - 1, 1})
+		s.end += n
+	}
+	return got
+}
+
+// acquireAgain is Acquire for the records that are available.
+func (s *State) acquireAgain(first, next int64, begun bool, c *Claim, got []Acquired) []Acquired {
+	var taken []span
+	for _, r := range s.from(first) {
+		room := c.room(begun || len(taken) > 0)
+		if r.first >= next || room == 0 {
+			break
+		}
+		if !c.mayTake(&r) {
+			continue
+		}
+		from := max(first, r.first)
+		n := min(min(next, r.next)-from, room)
+		if c.isLast(&r) {
+			n, c.alone = 1, true
+		}
+		taken = append(taken, span{first: from, next: from + n})
+		got = c.count(got, Acquired{from, from + n - 1, r.deliveries + 1})
+		c.Again += n
+	}
+	if len(taken) > 0 {
+		s.rewrite(taken, func(r *run, _ span) bool {
+			r.condition = condition{holder: c.Holder, until: c.Until, deliveries: r.deliveries + 1, last: c.isLast(r)}
+			return true
+		})
+	}
+	return got
+}
+
+// room returns how many more records of a batch the claim takes.
+func (c *Claim) room(begun bool) int64 {
+	switch {
+	case c.alone, c.Full() && (c.Strict || !begun):
+		return 0
+	case c.Strict:
+		return c.MaxRecords - c.Records
+	}
+	return maxOvershoot
+}
+
+func (c *Claim) count(got []Acquired, a Acquired) []Acquired {
+	c.Records += a.Last - a.First + 1
+	if i := len(got) - 1; i >= 0 && got[i].Last+1 == a.First && got[i].Deliveries == a.Deliveries {
+		got[i].Last = a.Last
+		return got
+	}
+	return append(got, a)
+}

@@ -1,0 +1,19 @@
+// Package sharestate is what a share group of Kafka's has done with the records of one partition. It has no I/O, clock or lock.
+//
+//	            start                             end
+//	  finished    │ acquired  finished  available  │ never delivered
+//
+//	never delivered ──Acquire──▶ acquired ──accept, reject──▶ finished
+//	                              ▲    │                         ▲
+//	                      Acquire │    │ release, expiry ────────┘ after the last delivery
+//	                            available
+//
+// Only unfinished records take room, so one that is stuck does not hold up those behind it.
+//
+// Promises:
+//
+//   - A record is held by at most one member, and only that member can accept, reject, release or renew it.
+//   - A record is finished only by its holder, by Pass or Skip, or by the end of its last delivery.
+//   - The last delivery of a record is made alone, so a record that kills its consumer takes no others of its batch with it.
+//   - Decode gives the state with all locks undone, as if those deliveries had not been made.
+package sharestate
