@@ -358,6 +358,9 @@ measure.connections: build ## 10,000 idle connections, and 5,000 clients that re
 measure.registry: build ## publishing with one schema in the registry, and with 100,000
 	$(INTEGRATION) -timeout 60m -v -run TestManySchemas ./kafka -registry.schemas 100000 $(ARGS)
 
+measure.share: build ## rate and CPU time of a share group beside Kafka's; needs Maven and Java 21
+	$(INTEGRATION) -timeout 60m -v -run '^TestShareRate$$' ./kafka -bin ../../$(BIN) -share.records 3000000 $(BENCH)
+
 measure.websocket: build ## memory of 5,000 WebSockets, and of consumers that do not read
 	$(INTEGRATION) -v -run '^TestManySockets$$' ./scale -websocket.sockets 5000 $(BENCH)
 

@@ -2,7 +2,7 @@ import os
 import time
 from functools import partial
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import AcknowledgeType, Consumer, KafkaError, KafkaException, Producer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic
 from kafka_checks import CODECS, CREDENTIALS, equal, pem, run, two_protocols, until
 
@@ -124,6 +124,46 @@ def configs(name):
     until("the config", lambda: result(admin.describe_configs([ConfigResource("topic", name)]))["retention.ms"].value == "3600000")
 
 
+def share_member(name, **settings):
+    admin = create(name, 2)
+    configs = {"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "3"}
+    changes = [ConfigEntry(k, v, incremental_operation=AlterConfigOpType.SET) for k, v in configs.items()]
+    result(admin.incremental_alter_configs([ConfigResource("group", name, incremental_configs=changes)]))
+    until("the config", lambda: result(admin.describe_configs([ConfigResource("group", name)]))["share.delivery.count.limit"].value == "3")
+    consumer = ShareConsumer({"group.id": name, **PLAIN, **settings})
+    consumer.subscribe([name])
+    return consumer
+
+
+def share_implicit(name):
+    with share_member(name) as consumer:
+        send(name, range(3000), {**PLAIN, "compression.type": "lz4"})
+        got = []
+        until("all records", lambda: got.extend(int(m.value()) for m in consumer.poll(0.1)) or len(got) >= 3000)
+        equal(list(range(3000)), sorted(got))
+        equal([], [error for error in consumer.commit_sync().values() if error])
+
+
+def share_by_record(name):
+    """A record is accepted, one rejected, one released once, and one until its limit."""
+    seen = []
+
+    def step(consumer):
+        for m in consumer.poll(0.1):
+            n, count = int(m.value()), m.delivery_count()
+            seen.append((n, count))
+            again = (n, count) == (2, 1) or n == 3
+            consumer.acknowledge(m, AcknowledgeType.RELEASE if again else AcknowledgeType.REJECT if n == 1 else AcknowledgeType.ACCEPT)
+        equal([], [error for error in consumer.commit_sync().values() if error])
+
+    with share_member(name, **{"share.acknowledgement.mode": "explicit"}) as consumer:
+        send(name, range(4))
+        until("seven deliveries", lambda: step(consumer) or len(seen) >= 7)
+        send(name, [4])
+        until("a later record", lambda: step(consumer) or (4, 1) in seen)
+    equal([(0, 1), (1, 1), (2, 1), (2, 2), (3, 1), (3, 2), (3, 3), (4, 1)], sorted(seen))
+
+
 def transactions(name):
     """Copies a topic with its offsets in transactions, of which one is aborted and one fenced."""
     output = name + "-out"
@@ -194,6 +234,8 @@ else:
         "consumer-protocol/rebalance": partial(rebalance, {"group.protocol": "consumer"}),
         "consumer-protocol/from-eager": partial(change_protocol, "range"),
         "consumer-protocol/from-cooperative": partial(change_protocol, "cooperative-sticky"),
+        "share-groups/implicit": share_implicit,
+        "share-groups/by-record": share_by_record,
         "group-admin/describe-delete": group_admin,
         "topic-admin/create-grow-delete": topic_admin,
         **two_protocols(read_to_the_end),

@@ -3,6 +3,7 @@
 # tool CLASS ARGUMENT… talks to $BROKERS, or else to the server under test.
 tool() { (program "org.apache.kafka.tools.$1" --bootstrap-server "${BROKERS:-$KAFKA_BROKERS}" "${@:2}"); }
 groups() { tool consumer.group.ConsumerGroupCommand "$@"; }
+share_groups() { tool consumer.group.ShareGroupCommand "$@"; }
 configs() { (program kafka.admin.ConfigCommand --bootstrap-server "$KAFKA_BROKERS" "$@"); }
 
 # produce TOPIC FIRST LAST sends numbers.
@@ -14,6 +15,8 @@ produce() {
 
 # consume TOPIC COUNT ARGUMENT… prints the values in one line.
 consume() { tool consumer.ConsoleConsumer --topic "$1" --max-messages "$2" --from-beginning --timeout-ms 60000 "${@:3}" | paste -sd ' '; }
+
+consume_shared() { tool consumer.ConsoleShareConsumer --topic "$1" --group "$1" --max-messages "$2" --timeout-ms 60000 | paste -sd ' '; }
 
 # eventually PATTERN COMMAND… repeats the command for a minute and a half, until it prints the pattern.
 eventually() {
@@ -44,6 +47,21 @@ check_tools() {
 	check kafka-topics/grow '' tool TopicCommand --alter --topic "$t" --partitions 3
 	check kafka-topics/describe 'PartitionCount: 3.*retention.ms=3600000' tool TopicCommand --describe --topic "$t"
 	check kafka-topics/delete '' tool TopicCommand --delete --topic "$t"
+}
+
+check_shares() {
+	local t=$PREFIX-shared
+	if [[ $VERSION == 3.* ]]; then return; fi
+	(program Shares)
+	[ -z "${PULSAR_CREDENTIALS:-}" ] || return 0
+	produce "$t" 1 5
+	check kafka-share-groups/configure Completed configs --alter --group "$t" --add-config share.auto.offset.reset=earliest
+	check kafka-share-groups/consume '^1 2 3 4 5$' consume_shared "$t" 5
+	check kafka-share-groups/list "$t +Empty" share_groups --list --state
+	check kafka-share-groups/reset "$t +0 +0" share_groups --reset-offsets --group "$t" --topic "$t" --to-earliest --execute
+	check_eventually kafka-share-groups/lag "$t +0 +0 +5" share_groups --describe --group "$t"
+	check kafka-share-groups/delete-offsets Successful share_groups --delete-offsets --group "$t" --topic "$t"
+	check kafka-share-groups/delete 'was successful' share_groups --delete --group "$t"
 }
 
 # A producer dies with an open transaction, and an operator finds and aborts it.

@@ -32,10 +32,10 @@ var featureNames = []string{
 	"reader", "table-view", "compaction", "multi-topic", "pattern", "seek", "interceptors", "exclusive-producer", "deduplication",
 	"partitions-update", "consumer-stats", "terminate", "http-lookup", "reconnect", "transactions",
 	"idempotence", "groups", "cooperative-groups", "static-members", "consumer-protocol", "topic-admin", "group-admin", "configs",
-	"two-protocols",
+	"share-groups", "two-protocols",
 	"tls", "authentication", "authorization", "sasl-plain", "sasl-scram", "sasl-oauthbearer", "acls", "quotas",
 	"kafka-topics", "kafka-configs", "kafka-consumer-groups", "kafka-transactions", "console-tools", "streams",
-	"connect", "mirror-maker",
+	"connect", "mirror-maker", "kafka-share-groups",
 	"pulsar-admin", "pulsar-client", "proxy", "websocket-proxy",
 	ownSuite, wholeRun,
 }
