@@ -26,7 +26,8 @@ type rules struct {
 
 var layout = map[string]rules{
 	"broker": {
-		"access auth authz backup balancer catalog entrycache entryformat eventloop gate groupoffsets ingress ledger " +
+		"scalable " +
+			"access auth authz backup balancer catalog entrycache entryformat eventloop gate groupoffsets ingress ledger " +
 			"lifecycle managedledger metadata metastore naming ownership peerclients policy refusal replicator schema " +
 			"serving sharedlog stats sweep tiering topic tracing transactions txn versionedkey", true, true,
 	},
@@ -49,7 +50,8 @@ var layout = map[string]rules{
 	"broker/balance":  {"", false, false},
 	"broker/balancer": {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
 	"broker/catalog": {
-		"access acl auth authz cursor jobs ledger lifecycle logerror managedledger metadata metastore naming policy " +
+		"layout refusal " +
+			"access acl auth authz cursor jobs ledger lifecycle logerror managedledger metadata metastore naming policy " +
 			"schema schemabridge topic", true, true,
 	},
 	"broker/gateway":      {"auth authz client health naming origin pulsarpb", false, false},
@@ -80,10 +82,17 @@ var layout = map[string]rules{
 		"catalog executor jobs ledger lifecycle logerror managedledger metadata naming ownership sharedlog versionedkey", true, true,
 	},
 
+	"broker/scalable": {
+		"catalog jobs layout lifecycle metastore naming ownership refusal series serving topicstats", true, true,
+	},
+	"cli/segments":               {"adminclient naming session units", false, false},
+	"messaging/layout":           {"naming", false, false},
+	"frontend/admin/scalableapi": {"layout naming scalable topicstats", false, false},
+
 	"broker/peerclients": {"metadata metastore", true, true},
 
 	"cli": {
-		"backups configs doctor groups manage messages migrate monitor policies regions rights session", false, false,
+		"backups configs doctor groups manage messages migrate monitor policies regions rights segments session", false, false,
 	},
 	"cli/backups":  {"adminclient session terminal units", false, true},
 	"cli/brokers":  {"adminclient client contexts naming session", false, false},
@@ -109,7 +118,8 @@ var layout = map[string]rules{
 	"cli/units":    {"", false, false},
 
 	"frontend/admin": {
-		"access accessapi acl auth authz backup balancer broker browse catalog checkup entryformat health inventory " +
+		"layout scalable scalableapi " +
+			"access accessapi acl auth authz backup balancer broker browse catalog checkup entryformat health inventory " +
 			"jobs kafkaadmin kafkagroups ledger lifecycle managedledger manifest naming offload origin overview ownership " +
 			"policy protofile quota refusal replication replicator restore roster schema scram selfreport serving stats " +
 			"subscription textfile tiering topic topicstats transactions txn txnstate sharepartition", true, false,
@@ -146,7 +156,8 @@ var layout = map[string]rules{
 	"frontend/kafka/quorum":      {"bookieclient", false, false},
 	"frontend/kafka/topicconfig": {"kafkabatch kafkaimport policy", false, false},
 	"frontend/pulsar": {
-		"auth authz broker catalog entryformat eventloop executor ingress kafkabatch keyshared ledger lifecycle " +
+		"jobs layout scalable " +
+			"auth authz broker catalog entryformat eventloop executor ingress kafkabatch keyshared ledger lifecycle " +
 			"logerror metadata metastore naming ownership peerclients protocol pulsarpb refusal replication schema " +
 			"schemabridge serving statelog subscription topic tracing transactions txn txnstate", true, true,
 	},

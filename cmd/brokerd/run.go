@@ -148,6 +148,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if !o.Standalone {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
 		o.Access.OlderBrokers = s.members.WithoutACLs
+		o.Scalable.Peers, o.Scalable.OlderBrokers = s.peers, s.members.WithoutSegments
 	}
 	o.Logger, o.MeterProvider = s.log, s.tele.MeterProvider()
 	o.Tracer, o.Version = s.tele.Tracer(), version.ThisBuild().Version

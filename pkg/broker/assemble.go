@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/peerclients"
 	"geminga/pkg/broker/replicator"
+	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
@@ -57,6 +58,13 @@ func (s *Server) assemble() (err error) {
 		}
 	}
 	s.Topics, err = serving.New(s.servingOptions(), s.Metadata, s.Catalog, s.Owners, s.Lifecycle)
+	if err != nil {
+		return err
+	}
+	s.Scalable, err = scalable.New(o.Scalable, scalable.Env{
+		Metadata: s.Metadata, Catalog: s.Catalog, Owners: s.Owners, Topics: s.Topics, PeerTLS: o.PeerTLS, Logger: s.log,
+		MeterProvider: o.MeterProvider,
+	})
 	if err != nil {
 		return err
 	}
@@ -114,6 +122,7 @@ func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 		IsLoaded:           func(name naming.TopicName) bool { return s.Topics.Serving(name.String()) != nil },
 		Loaded:             func() []string { return s.Topics.Names() },
 		SettingsAsPolicies: func() policy.Policies { return s.Topics.OptionsAsPolicies() },
+		DeleteScalable:     func(ctx context.Context, name naming.TopicName) error { return s.Scalable.Delete(ctx, name, true) },
 		LoadedElsewhere: func(ctx context.Context, ns naming.NamespaceName) []string {
 			return s.Owners.Brokers.NonPersistentTopics(ctx, ns)
 		},
@@ -169,6 +178,7 @@ func (s *Server) servingOptions() serving.Options {
 		Verify:           verify,
 		KnowsAllSettings: s.Settings.synced,
 		NewReplicators:   s.Replicators.NewReplicators,
+		Scalable:         func() serving.ScalableTopics { return s.Scalable },
 		Closed: func(name naming.TopicName, b *ownership.Bundle, summary *topic.Summary, deleted bool) {
 			s.Sweeper.Note(name, b, summary, deleted)
 		},

@@ -14,6 +14,7 @@
 //	groupoffsets  brings the offsets of Kafka's groups from their coordinators to the topics' owners
 //	tiering     the object stores, and uploads to them
 //	serving     open topics; admits producers and consumers; applies policies
+//	scalable    the graphs, subscriptions and groups of scalable topics
 //	gateway     a client inside the broker, for the front ends that serve any topic
 //	replicator  sends messages and positions to other clusters; peerclients tells a Pulsar's replicators from clients
 //	statelog    state machines that move and are fenced like topics

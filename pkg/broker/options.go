@@ -23,6 +23,7 @@ import (
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/replicator"
+	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/tiering"
@@ -103,6 +104,7 @@ type Options struct {
 
 	Replication  replicator.Options
 	Transactions transactions.Options
+	Scalable     scalable.Options
 	Tiering      tiering.Options
 	Backup       backup.Options
 
@@ -133,6 +135,7 @@ func (o *Options) EnsureDefaults() {
 	o.Schemas.Strategy = cmp.Or(o.Schemas.Strategy, schema.Full)
 	o.Admission.EnsureDefaults()
 	o.Rules.EnsureDefaults()
+	o.Scalable.EnsureDefaults()
 	o.Topic.EnsureDefaults()
 	o.Ledger.EnsureDefaults()
 	if o.Logger == nil {
@@ -175,7 +178,7 @@ func (o *Options) CheckSettings() error {
 	o.Admission.Validate(check)
 	o.Rules.Validate(check)
 	o.Limits.Validate(check)
-	errs = append(errs, o.Topic.Validate(), o.Ledger.Validate())
+	errs = append(errs, o.Topic.Validate(), o.Ledger.Validate(), o.Scalable.Validate())
 	return errors.Join(append(errs, o.Policies.Check(o.ClusterName))...)
 }
 

@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/peerclients"
 	"geminga/pkg/broker/replicator"
+	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
@@ -41,6 +42,7 @@ type Core struct {
 	Stats     *stats.Stats
 	Settings  *DynamicConfig
 
+	Scalable     *scalable.Service
 	Replicators  *replicator.Manager
 	PeerClients  *peerclients.Table
 	Transactions *transactions.Service // nil: they are off
@@ -105,6 +107,7 @@ func (s *Server) start() {
 	if watch := s.Options.Watch; watch != nil {
 		s.Owners.Follow()
 		s.Catalog.Follow(s.Topics.ApplyPolicies)
+		s.background.Go(s.Scalable.Run)
 		watch(ctx, groupoffsets.Prefix, s.Topics.Groups.Changed)
 		watch(ctx, metadata.ClustersPrefix, s.Replicators.ClustersChanged)
 		watch(ctx, metadata.PeerClientsPrefix, s.PeerClients.Changed)

@@ -1164,6 +1164,118 @@ func (CommandTopicMigrated_ResourceType) EnumDescriptor() ([]byte, []int) {
 	return file_pulsar_proto_rawDescGZIP(), []int{54, 0}
 }
 
+type ScalableSegment_State int32
+
+const (
+	ScalableSegment_ACTIVE ScalableSegment_State = 0
+	ScalableSegment_SEALED ScalableSegment_State = 1
+)
+
+// Enum value maps for ScalableSegment_State.
+var (
+	ScalableSegment_State_name = map[int32]string{
+		0: "ACTIVE",
+		1: "SEALED",
+	}
+	ScalableSegment_State_value = map[string]int32{
+		"ACTIVE": 0,
+		"SEALED": 1,
+	}
+)
+
+func (x ScalableSegment_State) Enum() *ScalableSegment_State {
+	p := new(ScalableSegment_State)
+	*p = x
+	return p
+}
+
+func (x ScalableSegment_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ScalableSegment_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_pulsar_proto_enumTypes[16].Descriptor()
+}
+
+func (ScalableSegment_State) Type() protoreflect.EnumType {
+	return &file_pulsar_proto_enumTypes[16]
+}
+
+func (x ScalableSegment_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Do not use.
+func (x *ScalableSegment_State) UnmarshalJSON(b []byte) error {
+	num, err := protoimpl.X.UnmarshalJSONEnum(x.Descriptor(), b)
+	if err != nil {
+		return err
+	}
+	*x = ScalableSegment_State(num)
+	return nil
+}
+
+// Deprecated: Use ScalableSegment_State.Descriptor instead.
+func (ScalableSegment_State) EnumDescriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{76, 0}
+}
+
+type CommandScalableTopicSubscribe_ConsumerType int32
+
+const (
+	CommandScalableTopicSubscribe_STREAM     CommandScalableTopicSubscribe_ConsumerType = 0
+	CommandScalableTopicSubscribe_CHECKPOINT CommandScalableTopicSubscribe_ConsumerType = 1
+)
+
+// Enum value maps for CommandScalableTopicSubscribe_ConsumerType.
+var (
+	CommandScalableTopicSubscribe_ConsumerType_name = map[int32]string{
+		0: "STREAM",
+		1: "CHECKPOINT",
+	}
+	CommandScalableTopicSubscribe_ConsumerType_value = map[string]int32{
+		"STREAM":     0,
+		"CHECKPOINT": 1,
+	}
+)
+
+func (x CommandScalableTopicSubscribe_ConsumerType) Enum() *CommandScalableTopicSubscribe_ConsumerType {
+	p := new(CommandScalableTopicSubscribe_ConsumerType)
+	*p = x
+	return p
+}
+
+func (x CommandScalableTopicSubscribe_ConsumerType) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CommandScalableTopicSubscribe_ConsumerType) Descriptor() protoreflect.EnumDescriptor {
+	return file_pulsar_proto_enumTypes[17].Descriptor()
+}
+
+func (CommandScalableTopicSubscribe_ConsumerType) Type() protoreflect.EnumType {
+	return &file_pulsar_proto_enumTypes[17]
+}
+
+func (x CommandScalableTopicSubscribe_ConsumerType) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Do not use.
+func (x *CommandScalableTopicSubscribe_ConsumerType) UnmarshalJSON(b []byte) error {
+	num, err := protoimpl.X.UnmarshalJSONEnum(x.Descriptor(), b)
+	if err != nil {
+		return err
+	}
+	*x = CommandScalableTopicSubscribe_ConsumerType(num)
+	return nil
+}
+
+// Deprecated: Use CommandScalableTopicSubscribe_ConsumerType.Descriptor instead.
+func (CommandScalableTopicSubscribe_ConsumerType) EnumDescriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{81, 0}
+}
+
 type BaseCommand_Type int32
 
 const (
@@ -1225,6 +1337,19 @@ const (
 	BaseCommand_WATCH_TOPIC_UPDATE                BaseCommand_Type = 66
 	BaseCommand_WATCH_TOPIC_LIST_CLOSE            BaseCommand_Type = 67
 	BaseCommand_TOPIC_MIGRATED                    BaseCommand_Type = 68
+	BaseCommand_SCALABLE_TOPIC_LOOKUP             BaseCommand_Type = 70
+	BaseCommand_SCALABLE_TOPIC_UPDATE             BaseCommand_Type = 71
+	BaseCommand_SCALABLE_TOPIC_CLOSE              BaseCommand_Type = 72
+	BaseCommand_SCALABLE_TOPIC_SUBSCRIBE          BaseCommand_Type = 73
+	BaseCommand_SCALABLE_TOPIC_SUBSCRIBE_RESPONSE BaseCommand_Type = 74
+	BaseCommand_SCALABLE_TOPIC_ASSIGNMENT_UPDATE  BaseCommand_Type = 75
+	BaseCommand_WATCH_SCALABLE_TOPICS             BaseCommand_Type = 76
+	BaseCommand_WATCH_SCALABLE_TOPICS_UPDATE      BaseCommand_Type = 77
+	BaseCommand_WATCH_SCALABLE_TOPICS_CLOSE       BaseCommand_Type = 78
+	BaseCommand_WATCH_TC_ASSIGNMENTS              BaseCommand_Type = 79
+	BaseCommand_WATCH_TC_ASSIGNMENTS_UPDATE       BaseCommand_Type = 80
+	BaseCommand_WATCH_TC_ASSIGNMENTS_CLOSE        BaseCommand_Type = 81
+	BaseCommand_SCALABLE_TOPIC_UNSUBSCRIBE        BaseCommand_Type = 82
 )
 
 // Enum value maps for BaseCommand_Type.
@@ -1288,6 +1413,19 @@ var (
 		66: "WATCH_TOPIC_UPDATE",
 		67: "WATCH_TOPIC_LIST_CLOSE",
 		68: "TOPIC_MIGRATED",
+		70: "SCALABLE_TOPIC_LOOKUP",
+		71: "SCALABLE_TOPIC_UPDATE",
+		72: "SCALABLE_TOPIC_CLOSE",
+		73: "SCALABLE_TOPIC_SUBSCRIBE",
+		74: "SCALABLE_TOPIC_SUBSCRIBE_RESPONSE",
+		75: "SCALABLE_TOPIC_ASSIGNMENT_UPDATE",
+		76: "WATCH_SCALABLE_TOPICS",
+		77: "WATCH_SCALABLE_TOPICS_UPDATE",
+		78: "WATCH_SCALABLE_TOPICS_CLOSE",
+		79: "WATCH_TC_ASSIGNMENTS",
+		80: "WATCH_TC_ASSIGNMENTS_UPDATE",
+		81: "WATCH_TC_ASSIGNMENTS_CLOSE",
+		82: "SCALABLE_TOPIC_UNSUBSCRIBE",
 	}
 	BaseCommand_Type_value = map[string]int32{
 		"CONNECT":                           2,
@@ -1348,6 +1486,19 @@ var (
 		"WATCH_TOPIC_UPDATE":                66,
 		"WATCH_TOPIC_LIST_CLOSE":            67,
 		"TOPIC_MIGRATED":                    68,
+		"SCALABLE_TOPIC_LOOKUP":             70,
+		"SCALABLE_TOPIC_UPDATE":             71,
+		"SCALABLE_TOPIC_CLOSE":              72,
+		"SCALABLE_TOPIC_SUBSCRIBE":          73,
+		"SCALABLE_TOPIC_SUBSCRIBE_RESPONSE": 74,
+		"SCALABLE_TOPIC_ASSIGNMENT_UPDATE":  75,
+		"WATCH_SCALABLE_TOPICS":             76,
+		"WATCH_SCALABLE_TOPICS_UPDATE":      77,
+		"WATCH_SCALABLE_TOPICS_CLOSE":       78,
+		"WATCH_TC_ASSIGNMENTS":              79,
+		"WATCH_TC_ASSIGNMENTS_UPDATE":       80,
+		"WATCH_TC_ASSIGNMENTS_CLOSE":        81,
+		"SCALABLE_TOPIC_UNSUBSCRIBE":        82,
 	}
 )
 
@@ -1362,11 +1513,11 @@ func (x BaseCommand_Type) String() string {
 }
 
 func (BaseCommand_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_pulsar_proto_enumTypes[16].Descriptor()
+	return file_pulsar_proto_enumTypes[18].Descriptor()
 }
 
 func (BaseCommand_Type) Type() protoreflect.EnumType {
-	return &file_pulsar_proto_enumTypes[16]
+	return &file_pulsar_proto_enumTypes[18]
 }
 
 func (x BaseCommand_Type) Number() protoreflect.EnumNumber {
@@ -1385,7 +1536,7 @@ func (x *BaseCommand_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use BaseCommand_Type.Descriptor instead.
 func (BaseCommand_Type) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{76, 0}
+	return file_pulsar_proto_rawDescGZIP(), []int{93, 0}
 }
 
 // One property.
@@ -1586,6 +1737,9 @@ type MessageMetadata struct {
 	TotalChunkMsgSize      *int32                 `protobuf:"varint,28,opt,name=total_chunk_msg_size,json=totalChunkMsgSize" json:"total_chunk_msg_size,omitempty"`
 	ChunkId                *int32                 `protobuf:"varint,29,opt,name=chunk_id,json=chunkId" json:"chunk_id,omitempty"`
 	NullPartitionKey       *bool                  `protobuf:"varint,30,opt,name=null_partition_key,json=nullPartitionKey,def=0" json:"null_partition_key,omitempty"`
+	// The lowest and the highest hash of the keys in a batch for a scalable topic. All of them are in one bucket.
+	EntryHashMin *int32 `protobuf:"varint,33,opt,name=entry_hash_min,json=entryHashMin" json:"entry_hash_min,omitempty"`
+	EntryHashMax *int32 `protobuf:"varint,34,opt,name=entry_hash_max,json=entryHashMax" json:"entry_hash_max,omitempty"`
 	// Geminga's own, and only from a replicator: the payload is one of Kafka's record batches.
 	KafkaBatch    *bool `protobuf:"varint,100,opt,name=kafka_batch,json=kafkaBatch,def=0" json:"kafka_batch,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1829,6 +1983,20 @@ func (x *MessageMetadata) GetNullPartitionKey() bool {
 		return *x.NullPartitionKey
 	}
 	return Default_MessageMetadata_NullPartitionKey
+}
+
+func (x *MessageMetadata) GetEntryHashMin() int32 {
+	if x != nil && x.EntryHashMin != nil {
+		return *x.EntryHashMin
+	}
+	return 0
+}
+
+func (x *MessageMetadata) GetEntryHashMax() int32 {
+	if x != nil && x.EntryHashMax != nil {
+		return *x.EntryHashMax
+	}
+	return 0
 }
 
 func (x *MessageMetadata) GetKafkaBatch() bool {
@@ -2514,6 +2682,9 @@ type FeatureFlags struct {
 	SupportsGetPartitionedMetadataWithoutAutoCreation *bool                  `protobuf:"varint,5,opt,name=supports_get_partitioned_metadata_without_auto_creation,json=supportsGetPartitionedMetadataWithoutAutoCreation,def=0" json:"supports_get_partitioned_metadata_without_auto_creation,omitempty"`
 	// A replicator's entries are deduplicated by their positions in its cluster, and their receipts name those positions.
 	SupportsReplDedupByLidAndEid *bool `protobuf:"varint,6,opt,name=supports_repl_dedup_by_lid_and_eid,json=supportsReplDedupByLidAndEid,def=0" json:"supports_repl_dedup_by_lid_and_eid,omitempty"`
+	SupportsScalableTopics       *bool `protobuf:"varint,8,opt,name=supports_scalable_topics,json=supportsScalableTopics,def=0" json:"supports_scalable_topics,omitempty"`
+	// The broker answers WATCH_TC_ASSIGNMENTS.
+	SupportsTcMetadataDiscovery *bool `protobuf:"varint,9,opt,name=supports_tc_metadata_discovery,json=supportsTcMetadataDiscovery,def=0" json:"supports_tc_metadata_discovery,omitempty"`
 	// Geminga's own: the broker takes entries with MessageMetadata.kafka_batch from a replicator.
 	SupportsKafkaBatches *bool `protobuf:"varint,100,opt,name=supports_kafka_batches,json=supportsKafkaBatches,def=0" json:"supports_kafka_batches,omitempty"`
 	unknownFields        protoimpl.UnknownFields
@@ -2528,6 +2699,8 @@ const (
 	Default_FeatureFlags_SupportsTopicWatchers                             = bool(false)
 	Default_FeatureFlags_SupportsGetPartitionedMetadataWithoutAutoCreation = bool(false)
 	Default_FeatureFlags_SupportsReplDedupByLidAndEid                      = bool(false)
+	Default_FeatureFlags_SupportsScalableTopics                            = bool(false)
+	Default_FeatureFlags_SupportsTcMetadataDiscovery                       = bool(false)
 	Default_FeatureFlags_SupportsKafkaBatches                              = bool(false)
 )
 
@@ -2601,6 +2774,20 @@ func (x *FeatureFlags) GetSupportsReplDedupByLidAndEid() bool {
 		return *x.SupportsReplDedupByLidAndEid
 	}
 	return Default_FeatureFlags_SupportsReplDedupByLidAndEid
+}
+
+func (x *FeatureFlags) GetSupportsScalableTopics() bool {
+	if x != nil && x.SupportsScalableTopics != nil {
+		return *x.SupportsScalableTopics
+	}
+	return Default_FeatureFlags_SupportsScalableTopics
+}
+
+func (x *FeatureFlags) GetSupportsTcMetadataDiscovery() bool {
+	if x != nil && x.SupportsTcMetadataDiscovery != nil {
+		return *x.SupportsTcMetadataDiscovery
+	}
+	return Default_FeatureFlags_SupportsTcMetadataDiscovery
 }
 
 func (x *FeatureFlags) GetSupportsKafkaBatches() bool {
@@ -4479,13 +4666,16 @@ type KeySharedMeta struct {
 	KeySharedMode           *KeySharedMode         `protobuf:"varint,1,req,name=keySharedMode,enum=geminga.pulsar.v1.KeySharedMode" json:"keySharedMode,omitempty"`
 	HashRanges              []*IntRange            `protobuf:"bytes,3,rep,name=hashRanges" json:"hashRanges,omitempty"`
 	AllowOutOfOrderDelivery *bool                  `protobuf:"varint,4,opt,name=allowOutOfOrderDelivery,def=0" json:"allowOutOfOrderDelivery,omitempty"`
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// hashRanges are all buckets of a segment, and the broker deals them out.
+	EntryBucketDispatch *bool `protobuf:"varint,5,opt,name=entry_bucket_dispatch,json=entryBucketDispatch,def=0" json:"entry_bucket_dispatch,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 // Default values for KeySharedMeta fields.
 const (
 	Default_KeySharedMeta_AllowOutOfOrderDelivery = bool(false)
+	Default_KeySharedMeta_EntryBucketDispatch     = bool(false)
 )
 
 func (x *KeySharedMeta) Reset() {
@@ -4537,6 +4727,13 @@ func (x *KeySharedMeta) GetAllowOutOfOrderDelivery() bool {
 		return *x.AllowOutOfOrderDelivery
 	}
 	return Default_KeySharedMeta_AllowOutOfOrderDelivery
+}
+
+func (x *KeySharedMeta) GetEntryBucketDispatch() bool {
+	if x != nil && x.EntryBucketDispatch != nil {
+		return *x.EntryBucketDispatch
+	}
+	return Default_KeySharedMeta_EntryBucketDispatch
 }
 
 // A subscription that is not durable begins at start_message_id; a durable one uses initialPosition the first time only.
@@ -7341,6 +7538,1131 @@ func (x *CommandEndTxnOnSubscriptionResponse) GetMessage() string {
 	return ""
 }
 
+// A segment has the keys whose hashes lie from hash_start to hash_end.
+type ScalableSegment struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	SegmentId      *uint64                `protobuf:"varint,1,req,name=segment_id,json=segmentId" json:"segment_id,omitempty"`
+	HashStart      *uint32                `protobuf:"varint,2,req,name=hash_start,json=hashStart" json:"hash_start,omitempty"`
+	HashEnd        *uint32                `protobuf:"varint,3,req,name=hash_end,json=hashEnd" json:"hash_end,omitempty"`
+	State          *ScalableSegment_State `protobuf:"varint,4,req,name=state,enum=geminga.pulsar.v1.ScalableSegment_State" json:"state,omitempty"`
+	ParentIds      []uint64               `protobuf:"varint,5,rep,name=parent_ids,json=parentIds" json:"parent_ids,omitempty"`
+	ChildIds       []uint64               `protobuf:"varint,6,rep,name=child_ids,json=childIds" json:"child_ids,omitempty"`
+	CreatedAtEpoch *uint64                `protobuf:"varint,7,req,name=created_at_epoch,json=createdAtEpoch" json:"created_at_epoch,omitempty"`
+	SealedAtEpoch  *uint64                `protobuf:"varint,8,opt,name=sealed_at_epoch,json=sealedAtEpoch" json:"sealed_at_epoch,omitempty"`
+	CreatedAtMs    *uint64                `protobuf:"varint,9,req,name=created_at_ms,json=createdAtMs" json:"created_at_ms,omitempty"`
+	SealedAtMs     *uint64                `protobuf:"varint,10,opt,name=sealed_at_ms,json=sealedAtMs" json:"sealed_at_ms,omitempty"`
+	// The persistent topic or partition that stands in for the segment.
+	LegacyTopicName *string `protobuf:"bytes,11,opt,name=legacy_topic_name,json=legacyTopicName" json:"legacy_topic_name,omitempty"`
+	// Where each bucket but the first begins.
+	EntryBucketSplits []uint32 `protobuf:"varint,12,rep,name=entry_bucket_splits,json=entryBucketSplits" json:"entry_bucket_splits,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ScalableSegment) Reset() {
+	*x = ScalableSegment{}
+	mi := &file_pulsar_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScalableSegment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScalableSegment) ProtoMessage() {}
+
+func (x *ScalableSegment) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScalableSegment.ProtoReflect.Descriptor instead.
+func (*ScalableSegment) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *ScalableSegment) GetSegmentId() uint64 {
+	if x != nil && x.SegmentId != nil {
+		return *x.SegmentId
+	}
+	return 0
+}
+
+func (x *ScalableSegment) GetHashStart() uint32 {
+	if x != nil && x.HashStart != nil {
+		return *x.HashStart
+	}
+	return 0
+}
+
+func (x *ScalableSegment) GetHashEnd() uint32 {
+	if x != nil && x.HashEnd != nil {
+		return *x.HashEnd
+	}
+	return 0
+}
+
+func (x *ScalableSegment) GetState() ScalableSegment_State {
+	if x != nil && x.State != nil {
+		return *x.State
+	}
+	return ScalableSegment_ACTIVE
+}
+
+func (x *ScalableSegment) GetParentIds() []uint64 {
+	if x != nil {
+		return x.ParentIds
+	}
+	return nil
+}
+
+func (x *ScalableSegment) GetChildIds() []uint64 {
+	if x != nil {
+		return x.ChildIds
+	}
+	return nil
+}
+
+func (x *ScalableSegment) GetCreatedAtEpoch() uint64 {
+	if x != nil && x.CreatedAtEpoch != nil {
+		return *x.CreatedAtEpoch
+	}
+	return 0
+}
+
+func (x *ScalableSegment) GetSealedAtEpoch() uint64 {
+	if x != nil && x.SealedAtEpoch != nil {
+		return *x.SealedAtEpoch
+	}
+	return 0
+}
+
+func (x *ScalableSegment) GetCreatedAtMs() uint64 {
+	if x != nil && x.CreatedAtMs != nil {
+		return *x.CreatedAtMs
+	}
+	return 0
+}
+
+func (x *ScalableSegment) GetSealedAtMs() uint64 {
+	if x != nil && x.SealedAtMs != nil {
+		return *x.SealedAtMs
+	}
+	return 0
+}
+
+func (x *ScalableSegment) GetLegacyTopicName() string {
+	if x != nil && x.LegacyTopicName != nil {
+		return *x.LegacyTopicName
+	}
+	return ""
+}
+
+func (x *ScalableSegment) GetEntryBucketSplits() []uint32 {
+	if x != nil {
+		return x.EntryBucketSplits
+	}
+	return nil
+}
+
+// Field 3 has the segments' brokers. Clients look segments up as they do any topic, so it is left out.
+type ScalableGraph struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Epoch    *uint64                `protobuf:"varint,1,req,name=epoch" json:"epoch,omitempty"`
+	Segments []*ScalableSegment     `protobuf:"bytes,2,rep,name=segments" json:"segments,omitempty"`
+	// Where to send SCALABLE_TOPIC_SUBSCRIBE.
+	ControllerBrokerUrl    *string `protobuf:"bytes,4,opt,name=controller_broker_url,json=controllerBrokerUrl" json:"controller_broker_url,omitempty"`
+	ControllerBrokerUrlTls *string `protobuf:"bytes,5,opt,name=controller_broker_url_tls,json=controllerBrokerUrlTls" json:"controller_broker_url_tls,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
+}
+
+func (x *ScalableGraph) Reset() {
+	*x = ScalableGraph{}
+	mi := &file_pulsar_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScalableGraph) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScalableGraph) ProtoMessage() {}
+
+func (x *ScalableGraph) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScalableGraph.ProtoReflect.Descriptor instead.
+func (*ScalableGraph) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{77}
+}
+
+func (x *ScalableGraph) GetEpoch() uint64 {
+	if x != nil && x.Epoch != nil {
+		return *x.Epoch
+	}
+	return 0
+}
+
+func (x *ScalableGraph) GetSegments() []*ScalableSegment {
+	if x != nil {
+		return x.Segments
+	}
+	return nil
+}
+
+func (x *ScalableGraph) GetControllerBrokerUrl() string {
+	if x != nil && x.ControllerBrokerUrl != nil {
+		return *x.ControllerBrokerUrl
+	}
+	return ""
+}
+
+func (x *ScalableGraph) GetControllerBrokerUrlTls() string {
+	if x != nil && x.ControllerBrokerUrlTls != nil {
+		return *x.ControllerBrokerUrlTls
+	}
+	return ""
+}
+
+// Asks for a topic's graph, now and after each change.
+type CommandScalableTopicLookup struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	SessionId       *uint64                `protobuf:"varint,1,req,name=session_id,json=sessionId" json:"session_id,omitempty"`
+	Topic           *string                `protobuf:"bytes,2,req,name=topic" json:"topic,omitempty"`
+	CreateIfMissing *bool                  `protobuf:"varint,3,opt,name=create_if_missing,json=createIfMissing,def=1" json:"create_if_missing,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+// Default values for CommandScalableTopicLookup fields.
+const (
+	Default_CommandScalableTopicLookup_CreateIfMissing = bool(true)
+)
+
+func (x *CommandScalableTopicLookup) Reset() {
+	*x = CommandScalableTopicLookup{}
+	mi := &file_pulsar_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandScalableTopicLookup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandScalableTopicLookup) ProtoMessage() {}
+
+func (x *CommandScalableTopicLookup) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandScalableTopicLookup.ProtoReflect.Descriptor instead.
+func (*CommandScalableTopicLookup) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{78}
+}
+
+func (x *CommandScalableTopicLookup) GetSessionId() uint64 {
+	if x != nil && x.SessionId != nil {
+		return *x.SessionId
+	}
+	return 0
+}
+
+func (x *CommandScalableTopicLookup) GetTopic() string {
+	if x != nil && x.Topic != nil {
+		return *x.Topic
+	}
+	return ""
+}
+
+func (x *CommandScalableTopicLookup) GetCreateIfMissing() bool {
+	if x != nil && x.CreateIfMissing != nil {
+		return *x.CreateIfMissing
+	}
+	return Default_CommandScalableTopicLookup_CreateIfMissing
+}
+
+type CommandScalableTopicUpdate struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	SessionId         *uint64                `protobuf:"varint,1,req,name=session_id,json=sessionId" json:"session_id,omitempty"`
+	Graph             *ScalableGraph         `protobuf:"bytes,2,opt,name=graph" json:"graph,omitempty"`
+	Error             *ServerError           `protobuf:"varint,3,opt,name=error,enum=geminga.pulsar.v1.ServerError" json:"error,omitempty"`
+	Message           *string                `protobuf:"bytes,4,opt,name=message" json:"message,omitempty"`
+	ResolvedTopicName *string                `protobuf:"bytes,5,opt,name=resolved_topic_name,json=resolvedTopicName" json:"resolved_topic_name,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *CommandScalableTopicUpdate) Reset() {
+	*x = CommandScalableTopicUpdate{}
+	mi := &file_pulsar_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandScalableTopicUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandScalableTopicUpdate) ProtoMessage() {}
+
+func (x *CommandScalableTopicUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandScalableTopicUpdate.ProtoReflect.Descriptor instead.
+func (*CommandScalableTopicUpdate) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *CommandScalableTopicUpdate) GetSessionId() uint64 {
+	if x != nil && x.SessionId != nil {
+		return *x.SessionId
+	}
+	return 0
+}
+
+func (x *CommandScalableTopicUpdate) GetGraph() *ScalableGraph {
+	if x != nil {
+		return x.Graph
+	}
+	return nil
+}
+
+func (x *CommandScalableTopicUpdate) GetError() ServerError {
+	if x != nil && x.Error != nil {
+		return *x.Error
+	}
+	return ServerError_UnknownError
+}
+
+func (x *CommandScalableTopicUpdate) GetMessage() string {
+	if x != nil && x.Message != nil {
+		return *x.Message
+	}
+	return ""
+}
+
+func (x *CommandScalableTopicUpdate) GetResolvedTopicName() string {
+	if x != nil && x.ResolvedTopicName != nil {
+		return *x.ResolvedTopicName
+	}
+	return ""
+}
+
+type CommandScalableTopicClose struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SessionId     *uint64                `protobuf:"varint,1,req,name=session_id,json=sessionId" json:"session_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandScalableTopicClose) Reset() {
+	*x = CommandScalableTopicClose{}
+	mi := &file_pulsar_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandScalableTopicClose) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandScalableTopicClose) ProtoMessage() {}
+
+func (x *CommandScalableTopicClose) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandScalableTopicClose.ProtoReflect.Descriptor instead.
+func (*CommandScalableTopicClose) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *CommandScalableTopicClose) GetSessionId() uint64 {
+	if x != nil && x.SessionId != nil {
+		return *x.SessionId
+	}
+	return 0
+}
+
+// Joins the consumers among which the segments of a topic are dealt out.
+type CommandScalableTopicSubscribe struct {
+	state         protoimpl.MessageState                      `protogen:"open.v1"`
+	RequestId     *uint64                                     `protobuf:"varint,1,req,name=request_id,json=requestId" json:"request_id,omitempty"`
+	Topic         *string                                     `protobuf:"bytes,2,req,name=topic" json:"topic,omitempty"`
+	Subscription  *string                                     `protobuf:"bytes,3,req,name=subscription" json:"subscription,omitempty"`
+	ConsumerName  *string                                     `protobuf:"bytes,4,req,name=consumer_name,json=consumerName" json:"consumer_name,omitempty"`
+	ConsumerId    *uint64                                     `protobuf:"varint,5,req,name=consumer_id,json=consumerId" json:"consumer_id,omitempty"`
+	ConsumerType  *CommandScalableTopicSubscribe_ConsumerType `protobuf:"varint,6,req,name=consumer_type,json=consumerType,enum=geminga.pulsar.v1.CommandScalableTopicSubscribe_ConsumerType" json:"consumer_type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandScalableTopicSubscribe) Reset() {
+	*x = CommandScalableTopicSubscribe{}
+	mi := &file_pulsar_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandScalableTopicSubscribe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandScalableTopicSubscribe) ProtoMessage() {}
+
+func (x *CommandScalableTopicSubscribe) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandScalableTopicSubscribe.ProtoReflect.Descriptor instead.
+func (*CommandScalableTopicSubscribe) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{81}
+}
+
+func (x *CommandScalableTopicSubscribe) GetRequestId() uint64 {
+	if x != nil && x.RequestId != nil {
+		return *x.RequestId
+	}
+	return 0
+}
+
+func (x *CommandScalableTopicSubscribe) GetTopic() string {
+	if x != nil && x.Topic != nil {
+		return *x.Topic
+	}
+	return ""
+}
+
+func (x *CommandScalableTopicSubscribe) GetSubscription() string {
+	if x != nil && x.Subscription != nil {
+		return *x.Subscription
+	}
+	return ""
+}
+
+func (x *CommandScalableTopicSubscribe) GetConsumerName() string {
+	if x != nil && x.ConsumerName != nil {
+		return *x.ConsumerName
+	}
+	return ""
+}
+
+func (x *CommandScalableTopicSubscribe) GetConsumerId() uint64 {
+	if x != nil && x.ConsumerId != nil {
+		return *x.ConsumerId
+	}
+	return 0
+}
+
+func (x *CommandScalableTopicSubscribe) GetConsumerType() CommandScalableTopicSubscribe_ConsumerType {
+	if x != nil && x.ConsumerType != nil {
+		return *x.ConsumerType
+	}
+	return CommandScalableTopicSubscribe_STREAM
+}
+
+type ScalableAssignedSegment struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	SegmentId    *uint64                `protobuf:"varint,1,req,name=segment_id,json=segmentId" json:"segment_id,omitempty"`
+	HashStart    *uint32                `protobuf:"varint,2,req,name=hash_start,json=hashStart" json:"hash_start,omitempty"`
+	HashEnd      *uint32                `protobuf:"varint,3,req,name=hash_end,json=hashEnd" json:"hash_end,omitempty"`
+	SegmentTopic *string                `protobuf:"bytes,4,req,name=segment_topic,json=segmentTopic" json:"segment_topic,omitempty"`
+	// All buckets of a segment that several consumers share; empty if this consumer has it alone.
+	BucketRanges  []*IntRange `protobuf:"bytes,5,rep,name=bucket_ranges,json=bucketRanges" json:"bucket_ranges,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScalableAssignedSegment) Reset() {
+	*x = ScalableAssignedSegment{}
+	mi := &file_pulsar_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScalableAssignedSegment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScalableAssignedSegment) ProtoMessage() {}
+
+func (x *ScalableAssignedSegment) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScalableAssignedSegment.ProtoReflect.Descriptor instead.
+func (*ScalableAssignedSegment) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *ScalableAssignedSegment) GetSegmentId() uint64 {
+	if x != nil && x.SegmentId != nil {
+		return *x.SegmentId
+	}
+	return 0
+}
+
+func (x *ScalableAssignedSegment) GetHashStart() uint32 {
+	if x != nil && x.HashStart != nil {
+		return *x.HashStart
+	}
+	return 0
+}
+
+func (x *ScalableAssignedSegment) GetHashEnd() uint32 {
+	if x != nil && x.HashEnd != nil {
+		return *x.HashEnd
+	}
+	return 0
+}
+
+func (x *ScalableAssignedSegment) GetSegmentTopic() string {
+	if x != nil && x.SegmentTopic != nil {
+		return *x.SegmentTopic
+	}
+	return ""
+}
+
+func (x *ScalableAssignedSegment) GetBucketRanges() []*IntRange {
+	if x != nil {
+		return x.BucketRanges
+	}
+	return nil
+}
+
+// Clients ignore an assignment whose epoch is lower than that of the last.
+type ScalableAssignment struct {
+	state         protoimpl.MessageState     `protogen:"open.v1"`
+	LayoutEpoch   *uint64                    `protobuf:"varint,1,req,name=layout_epoch,json=layoutEpoch" json:"layout_epoch,omitempty"`
+	Segments      []*ScalableAssignedSegment `protobuf:"bytes,2,rep,name=segments" json:"segments,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScalableAssignment) Reset() {
+	*x = ScalableAssignment{}
+	mi := &file_pulsar_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScalableAssignment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScalableAssignment) ProtoMessage() {}
+
+func (x *ScalableAssignment) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScalableAssignment.ProtoReflect.Descriptor instead.
+func (*ScalableAssignment) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *ScalableAssignment) GetLayoutEpoch() uint64 {
+	if x != nil && x.LayoutEpoch != nil {
+		return *x.LayoutEpoch
+	}
+	return 0
+}
+
+func (x *ScalableAssignment) GetSegments() []*ScalableAssignedSegment {
+	if x != nil {
+		return x.Segments
+	}
+	return nil
+}
+
+type CommandScalableTopicSubscribeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	RequestId     *uint64                `protobuf:"varint,1,req,name=request_id,json=requestId" json:"request_id,omitempty"`
+	Error         *ServerError           `protobuf:"varint,2,opt,name=error,enum=geminga.pulsar.v1.ServerError" json:"error,omitempty"`
+	Message       *string                `protobuf:"bytes,3,opt,name=message" json:"message,omitempty"`
+	Assignment    *ScalableAssignment    `protobuf:"bytes,4,opt,name=assignment" json:"assignment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandScalableTopicSubscribeResponse) Reset() {
+	*x = CommandScalableTopicSubscribeResponse{}
+	mi := &file_pulsar_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandScalableTopicSubscribeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandScalableTopicSubscribeResponse) ProtoMessage() {}
+
+func (x *CommandScalableTopicSubscribeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandScalableTopicSubscribeResponse.ProtoReflect.Descriptor instead.
+func (*CommandScalableTopicSubscribeResponse) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *CommandScalableTopicSubscribeResponse) GetRequestId() uint64 {
+	if x != nil && x.RequestId != nil {
+		return *x.RequestId
+	}
+	return 0
+}
+
+func (x *CommandScalableTopicSubscribeResponse) GetError() ServerError {
+	if x != nil && x.Error != nil {
+		return *x.Error
+	}
+	return ServerError_UnknownError
+}
+
+func (x *CommandScalableTopicSubscribeResponse) GetMessage() string {
+	if x != nil && x.Message != nil {
+		return *x.Message
+	}
+	return ""
+}
+
+func (x *CommandScalableTopicSubscribeResponse) GetAssignment() *ScalableAssignment {
+	if x != nil {
+		return x.Assignment
+	}
+	return nil
+}
+
+type CommandScalableTopicAssignmentUpdate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ConsumerId    *uint64                `protobuf:"varint,1,req,name=consumer_id,json=consumerId" json:"consumer_id,omitempty"`
+	Assignment    *ScalableAssignment    `protobuf:"bytes,2,req,name=assignment" json:"assignment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandScalableTopicAssignmentUpdate) Reset() {
+	*x = CommandScalableTopicAssignmentUpdate{}
+	mi := &file_pulsar_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandScalableTopicAssignmentUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandScalableTopicAssignmentUpdate) ProtoMessage() {}
+
+func (x *CommandScalableTopicAssignmentUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandScalableTopicAssignmentUpdate.ProtoReflect.Descriptor instead.
+func (*CommandScalableTopicAssignmentUpdate) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *CommandScalableTopicAssignmentUpdate) GetConsumerId() uint64 {
+	if x != nil && x.ConsumerId != nil {
+		return *x.ConsumerId
+	}
+	return 0
+}
+
+func (x *CommandScalableTopicAssignmentUpdate) GetAssignment() *ScalableAssignment {
+	if x != nil {
+		return x.Assignment
+	}
+	return nil
+}
+
+// Leaves the group. The subscription stays.
+type CommandScalableTopicUnsubscribe struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	RequestId     *uint64                `protobuf:"varint,1,req,name=request_id,json=requestId" json:"request_id,omitempty"`
+	ConsumerId    *uint64                `protobuf:"varint,2,req,name=consumer_id,json=consumerId" json:"consumer_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandScalableTopicUnsubscribe) Reset() {
+	*x = CommandScalableTopicUnsubscribe{}
+	mi := &file_pulsar_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandScalableTopicUnsubscribe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandScalableTopicUnsubscribe) ProtoMessage() {}
+
+func (x *CommandScalableTopicUnsubscribe) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandScalableTopicUnsubscribe.ProtoReflect.Descriptor instead.
+func (*CommandScalableTopicUnsubscribe) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *CommandScalableTopicUnsubscribe) GetRequestId() uint64 {
+	if x != nil && x.RequestId != nil {
+		return *x.RequestId
+	}
+	return 0
+}
+
+func (x *CommandScalableTopicUnsubscribe) GetConsumerId() uint64 {
+	if x != nil && x.ConsumerId != nil {
+		return *x.ConsumerId
+	}
+	return 0
+}
+
+// Asks for the scalable topics of a namespace that have all of the properties, now and after each change.
+type CommandWatchScalableTopics struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	WatchId         *uint64                `protobuf:"varint,1,req,name=watch_id,json=watchId" json:"watch_id,omitempty"`
+	Namespace       *string                `protobuf:"bytes,2,req,name=namespace" json:"namespace,omitempty"`
+	PropertyFilters []*KeyValue            `protobuf:"bytes,3,rep,name=property_filters,json=propertyFilters" json:"property_filters,omitempty"`
+	CurrentHash     *string                `protobuf:"bytes,4,opt,name=current_hash,json=currentHash" json:"current_hash,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *CommandWatchScalableTopics) Reset() {
+	*x = CommandWatchScalableTopics{}
+	mi := &file_pulsar_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandWatchScalableTopics) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandWatchScalableTopics) ProtoMessage() {}
+
+func (x *CommandWatchScalableTopics) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandWatchScalableTopics.ProtoReflect.Descriptor instead.
+func (*CommandWatchScalableTopics) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *CommandWatchScalableTopics) GetWatchId() uint64 {
+	if x != nil && x.WatchId != nil {
+		return *x.WatchId
+	}
+	return 0
+}
+
+func (x *CommandWatchScalableTopics) GetNamespace() string {
+	if x != nil && x.Namespace != nil {
+		return *x.Namespace
+	}
+	return ""
+}
+
+func (x *CommandWatchScalableTopics) GetPropertyFilters() []*KeyValue {
+	if x != nil {
+		return x.PropertyFilters
+	}
+	return nil
+}
+
+func (x *CommandWatchScalableTopics) GetCurrentHash() string {
+	if x != nil && x.CurrentHash != nil {
+		return *x.CurrentHash
+	}
+	return ""
+}
+
+type CommandWatchScalableTopicsUpdate struct {
+	state         protoimpl.MessageState                     `protogen:"open.v1"`
+	WatchId       *uint64                                    `protobuf:"varint,1,req,name=watch_id,json=watchId" json:"watch_id,omitempty"`
+	Snapshot      *CommandWatchScalableTopicsUpdate_Snapshot `protobuf:"bytes,2,opt,name=snapshot" json:"snapshot,omitempty"`
+	Diff          *CommandWatchScalableTopicsUpdate_Diff     `protobuf:"bytes,3,opt,name=diff" json:"diff,omitempty"`
+	Error         *ServerError                               `protobuf:"varint,4,opt,name=error,enum=geminga.pulsar.v1.ServerError" json:"error,omitempty"`
+	Message       *string                                    `protobuf:"bytes,5,opt,name=message" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandWatchScalableTopicsUpdate) Reset() {
+	*x = CommandWatchScalableTopicsUpdate{}
+	mi := &file_pulsar_proto_msgTypes[88]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandWatchScalableTopicsUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandWatchScalableTopicsUpdate) ProtoMessage() {}
+
+func (x *CommandWatchScalableTopicsUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[88]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandWatchScalableTopicsUpdate.ProtoReflect.Descriptor instead.
+func (*CommandWatchScalableTopicsUpdate) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{88}
+}
+
+func (x *CommandWatchScalableTopicsUpdate) GetWatchId() uint64 {
+	if x != nil && x.WatchId != nil {
+		return *x.WatchId
+	}
+	return 0
+}
+
+func (x *CommandWatchScalableTopicsUpdate) GetSnapshot() *CommandWatchScalableTopicsUpdate_Snapshot {
+	if x != nil {
+		return x.Snapshot
+	}
+	return nil
+}
+
+func (x *CommandWatchScalableTopicsUpdate) GetDiff() *CommandWatchScalableTopicsUpdate_Diff {
+	if x != nil {
+		return x.Diff
+	}
+	return nil
+}
+
+func (x *CommandWatchScalableTopicsUpdate) GetError() ServerError {
+	if x != nil && x.Error != nil {
+		return *x.Error
+	}
+	return ServerError_UnknownError
+}
+
+func (x *CommandWatchScalableTopicsUpdate) GetMessage() string {
+	if x != nil && x.Message != nil {
+		return *x.Message
+	}
+	return ""
+}
+
+type CommandWatchScalableTopicsClose struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WatchId       *uint64                `protobuf:"varint,1,req,name=watch_id,json=watchId" json:"watch_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandWatchScalableTopicsClose) Reset() {
+	*x = CommandWatchScalableTopicsClose{}
+	mi := &file_pulsar_proto_msgTypes[89]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandWatchScalableTopicsClose) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandWatchScalableTopicsClose) ProtoMessage() {}
+
+func (x *CommandWatchScalableTopicsClose) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[89]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandWatchScalableTopicsClose.ProtoReflect.Descriptor instead.
+func (*CommandWatchScalableTopicsClose) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{89}
+}
+
+func (x *CommandWatchScalableTopicsClose) GetWatchId() uint64 {
+	if x != nil && x.WatchId != nil {
+		return *x.WatchId
+	}
+	return 0
+}
+
+// Asks for the brokers of the transaction coordinators, now and after each change.
+type CommandWatchTcAssignments struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WatchId       *uint64                `protobuf:"varint,1,req,name=watch_id,json=watchId" json:"watch_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandWatchTcAssignments) Reset() {
+	*x = CommandWatchTcAssignments{}
+	mi := &file_pulsar_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandWatchTcAssignments) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandWatchTcAssignments) ProtoMessage() {}
+
+func (x *CommandWatchTcAssignments) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandWatchTcAssignments.ProtoReflect.Descriptor instead.
+func (*CommandWatchTcAssignments) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{90}
+}
+
+func (x *CommandWatchTcAssignments) GetWatchId() uint64 {
+	if x != nil && x.WatchId != nil {
+		return *x.WatchId
+	}
+	return 0
+}
+
+type CommandWatchTcAssignmentsUpdate struct {
+	state         protoimpl.MessageState                    `protogen:"open.v1"`
+	WatchId       *uint64                                   `protobuf:"varint,1,req,name=watch_id,json=watchId" json:"watch_id,omitempty"`
+	Snapshot      *CommandWatchTcAssignmentsUpdate_Snapshot `protobuf:"bytes,2,opt,name=snapshot" json:"snapshot,omitempty"`
+	Error         *ServerError                              `protobuf:"varint,3,opt,name=error,enum=geminga.pulsar.v1.ServerError" json:"error,omitempty"`
+	Message       *string                                   `protobuf:"bytes,4,opt,name=message" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandWatchTcAssignmentsUpdate) Reset() {
+	*x = CommandWatchTcAssignmentsUpdate{}
+	mi := &file_pulsar_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandWatchTcAssignmentsUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandWatchTcAssignmentsUpdate) ProtoMessage() {}
+
+func (x *CommandWatchTcAssignmentsUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandWatchTcAssignmentsUpdate.ProtoReflect.Descriptor instead.
+func (*CommandWatchTcAssignmentsUpdate) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *CommandWatchTcAssignmentsUpdate) GetWatchId() uint64 {
+	if x != nil && x.WatchId != nil {
+		return *x.WatchId
+	}
+	return 0
+}
+
+func (x *CommandWatchTcAssignmentsUpdate) GetSnapshot() *CommandWatchTcAssignmentsUpdate_Snapshot {
+	if x != nil {
+		return x.Snapshot
+	}
+	return nil
+}
+
+func (x *CommandWatchTcAssignmentsUpdate) GetError() ServerError {
+	if x != nil && x.Error != nil {
+		return *x.Error
+	}
+	return ServerError_UnknownError
+}
+
+func (x *CommandWatchTcAssignmentsUpdate) GetMessage() string {
+	if x != nil && x.Message != nil {
+		return *x.Message
+	}
+	return ""
+}
+
+type CommandWatchTcAssignmentsClose struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WatchId       *uint64                `protobuf:"varint,1,req,name=watch_id,json=watchId" json:"watch_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandWatchTcAssignmentsClose) Reset() {
+	*x = CommandWatchTcAssignmentsClose{}
+	mi := &file_pulsar_proto_msgTypes[92]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandWatchTcAssignmentsClose) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandWatchTcAssignmentsClose) ProtoMessage() {}
+
+func (x *CommandWatchTcAssignmentsClose) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[92]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandWatchTcAssignmentsClose.ProtoReflect.Descriptor instead.
+func (*CommandWatchTcAssignmentsClose) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{92}
+}
+
+func (x *CommandWatchTcAssignmentsClose) GetWatchId() uint64 {
+	if x != nil && x.WatchId != nil {
+		return *x.WatchId
+	}
+	return 0
+}
+
 // Every frame holds one. type says which of the other fields is set, and has the same number as that field.
 type BaseCommand struct {
 	state                           protoimpl.MessageState                   `protogen:"open.v1"`
@@ -7403,13 +8725,26 @@ type BaseCommand struct {
 	WatchTopicUpdate                *CommandWatchTopicUpdate                 `protobuf:"bytes,66,opt,name=watchTopicUpdate" json:"watchTopicUpdate,omitempty"`
 	WatchTopicListClose             *CommandWatchTopicListClose              `protobuf:"bytes,67,opt,name=watchTopicListClose" json:"watchTopicListClose,omitempty"`
 	TopicMigrated                   *CommandTopicMigrated                    `protobuf:"bytes,68,opt,name=topicMigrated" json:"topicMigrated,omitempty"`
+	ScalableTopicLookup             *CommandScalableTopicLookup              `protobuf:"bytes,70,opt,name=scalableTopicLookup" json:"scalableTopicLookup,omitempty"`
+	ScalableTopicUpdate             *CommandScalableTopicUpdate              `protobuf:"bytes,71,opt,name=scalableTopicUpdate" json:"scalableTopicUpdate,omitempty"`
+	ScalableTopicClose              *CommandScalableTopicClose               `protobuf:"bytes,72,opt,name=scalableTopicClose" json:"scalableTopicClose,omitempty"`
+	ScalableTopicSubscribe          *CommandScalableTopicSubscribe           `protobuf:"bytes,73,opt,name=scalableTopicSubscribe" json:"scalableTopicSubscribe,omitempty"`
+	ScalableTopicSubscribeResponse  *CommandScalableTopicSubscribeResponse   `protobuf:"bytes,74,opt,name=scalableTopicSubscribeResponse" json:"scalableTopicSubscribeResponse,omitempty"`
+	ScalableTopicAssignmentUpdate   *CommandScalableTopicAssignmentUpdate    `protobuf:"bytes,75,opt,name=scalableTopicAssignmentUpdate" json:"scalableTopicAssignmentUpdate,omitempty"`
+	WatchScalableTopics             *CommandWatchScalableTopics              `protobuf:"bytes,76,opt,name=watchScalableTopics" json:"watchScalableTopics,omitempty"`
+	WatchScalableTopicsUpdate       *CommandWatchScalableTopicsUpdate        `protobuf:"bytes,77,opt,name=watchScalableTopicsUpdate" json:"watchScalableTopicsUpdate,omitempty"`
+	WatchScalableTopicsClose        *CommandWatchScalableTopicsClose         `protobuf:"bytes,78,opt,name=watchScalableTopicsClose" json:"watchScalableTopicsClose,omitempty"`
+	WatchTcAssignments              *CommandWatchTcAssignments               `protobuf:"bytes,79,opt,name=watchTcAssignments" json:"watchTcAssignments,omitempty"`
+	WatchTcAssignmentsUpdate        *CommandWatchTcAssignmentsUpdate         `protobuf:"bytes,80,opt,name=watchTcAssignmentsUpdate" json:"watchTcAssignmentsUpdate,omitempty"`
+	WatchTcAssignmentsClose         *CommandWatchTcAssignmentsClose          `protobuf:"bytes,81,opt,name=watchTcAssignmentsClose" json:"watchTcAssignmentsClose,omitempty"`
+	ScalableTopicUnsubscribe        *CommandScalableTopicUnsubscribe         `protobuf:"bytes,82,opt,name=scalableTopicUnsubscribe" json:"scalableTopicUnsubscribe,omitempty"`
 	unknownFields                   protoimpl.UnknownFields
 	sizeCache                       protoimpl.SizeCache
 }
 
 func (x *BaseCommand) Reset() {
 	*x = BaseCommand{}
-	mi := &file_pulsar_proto_msgTypes[76]
+	mi := &file_pulsar_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7421,7 +8756,7 @@ func (x *BaseCommand) String() string {
 func (*BaseCommand) ProtoMessage() {}
 
 func (x *BaseCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[76]
+	mi := &file_pulsar_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7434,7 +8769,7 @@ func (x *BaseCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BaseCommand.ProtoReflect.Descriptor instead.
 func (*BaseCommand) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{76}
+	return file_pulsar_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *BaseCommand) GetType() BaseCommand_Type {
@@ -7850,6 +9185,305 @@ func (x *BaseCommand) GetTopicMigrated() *CommandTopicMigrated {
 	return nil
 }
 
+func (x *BaseCommand) GetScalableTopicLookup() *CommandScalableTopicLookup {
+	if x != nil {
+		return x.ScalableTopicLookup
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetScalableTopicUpdate() *CommandScalableTopicUpdate {
+	if x != nil {
+		return x.ScalableTopicUpdate
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetScalableTopicClose() *CommandScalableTopicClose {
+	if x != nil {
+		return x.ScalableTopicClose
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetScalableTopicSubscribe() *CommandScalableTopicSubscribe {
+	if x != nil {
+		return x.ScalableTopicSubscribe
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetScalableTopicSubscribeResponse() *CommandScalableTopicSubscribeResponse {
+	if x != nil {
+		return x.ScalableTopicSubscribeResponse
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetScalableTopicAssignmentUpdate() *CommandScalableTopicAssignmentUpdate {
+	if x != nil {
+		return x.ScalableTopicAssignmentUpdate
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetWatchScalableTopics() *CommandWatchScalableTopics {
+	if x != nil {
+		return x.WatchScalableTopics
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetWatchScalableTopicsUpdate() *CommandWatchScalableTopicsUpdate {
+	if x != nil {
+		return x.WatchScalableTopicsUpdate
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetWatchScalableTopicsClose() *CommandWatchScalableTopicsClose {
+	if x != nil {
+		return x.WatchScalableTopicsClose
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetWatchTcAssignments() *CommandWatchTcAssignments {
+	if x != nil {
+		return x.WatchTcAssignments
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetWatchTcAssignmentsUpdate() *CommandWatchTcAssignmentsUpdate {
+	if x != nil {
+		return x.WatchTcAssignmentsUpdate
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetWatchTcAssignmentsClose() *CommandWatchTcAssignmentsClose {
+	if x != nil {
+		return x.WatchTcAssignmentsClose
+	}
+	return nil
+}
+
+func (x *BaseCommand) GetScalableTopicUnsubscribe() *CommandScalableTopicUnsubscribe {
+	if x != nil {
+		return x.ScalableTopicUnsubscribe
+	}
+	return nil
+}
+
+type CommandWatchScalableTopicsUpdate_Snapshot struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topics        []string               `protobuf:"bytes,1,rep,name=topics" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandWatchScalableTopicsUpdate_Snapshot) Reset() {
+	*x = CommandWatchScalableTopicsUpdate_Snapshot{}
+	mi := &file_pulsar_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandWatchScalableTopicsUpdate_Snapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandWatchScalableTopicsUpdate_Snapshot) ProtoMessage() {}
+
+func (x *CommandWatchScalableTopicsUpdate_Snapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandWatchScalableTopicsUpdate_Snapshot.ProtoReflect.Descriptor instead.
+func (*CommandWatchScalableTopicsUpdate_Snapshot) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{88, 0}
+}
+
+func (x *CommandWatchScalableTopicsUpdate_Snapshot) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+type CommandWatchScalableTopicsUpdate_Diff struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Added         []string               `protobuf:"bytes,1,rep,name=added" json:"added,omitempty"`
+	Removed       []string               `protobuf:"bytes,2,rep,name=removed" json:"removed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandWatchScalableTopicsUpdate_Diff) Reset() {
+	*x = CommandWatchScalableTopicsUpdate_Diff{}
+	mi := &file_pulsar_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandWatchScalableTopicsUpdate_Diff) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandWatchScalableTopicsUpdate_Diff) ProtoMessage() {}
+
+func (x *CommandWatchScalableTopicsUpdate_Diff) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandWatchScalableTopicsUpdate_Diff.ProtoReflect.Descriptor instead.
+func (*CommandWatchScalableTopicsUpdate_Diff) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{88, 1}
+}
+
+func (x *CommandWatchScalableTopicsUpdate_Diff) GetAdded() []string {
+	if x != nil {
+		return x.Added
+	}
+	return nil
+}
+
+func (x *CommandWatchScalableTopicsUpdate_Diff) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+type CommandWatchTcAssignmentsUpdate_Assignment struct {
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	TcId                *uint32                `protobuf:"varint,1,req,name=tc_id,json=tcId" json:"tc_id,omitempty"`
+	BrokerServiceUrl    *string                `protobuf:"bytes,2,opt,name=broker_service_url,json=brokerServiceUrl" json:"broker_service_url,omitempty"`
+	BrokerServiceUrlTls *string                `protobuf:"bytes,3,opt,name=broker_service_url_tls,json=brokerServiceUrlTls" json:"broker_service_url_tls,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
+}
+
+func (x *CommandWatchTcAssignmentsUpdate_Assignment) Reset() {
+	*x = CommandWatchTcAssignmentsUpdate_Assignment{}
+	mi := &file_pulsar_proto_msgTypes[96]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandWatchTcAssignmentsUpdate_Assignment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandWatchTcAssignmentsUpdate_Assignment) ProtoMessage() {}
+
+func (x *CommandWatchTcAssignmentsUpdate_Assignment) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[96]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandWatchTcAssignmentsUpdate_Assignment.ProtoReflect.Descriptor instead.
+func (*CommandWatchTcAssignmentsUpdate_Assignment) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{91, 0}
+}
+
+func (x *CommandWatchTcAssignmentsUpdate_Assignment) GetTcId() uint32 {
+	if x != nil && x.TcId != nil {
+		return *x.TcId
+	}
+	return 0
+}
+
+func (x *CommandWatchTcAssignmentsUpdate_Assignment) GetBrokerServiceUrl() string {
+	if x != nil && x.BrokerServiceUrl != nil {
+		return *x.BrokerServiceUrl
+	}
+	return ""
+}
+
+func (x *CommandWatchTcAssignmentsUpdate_Assignment) GetBrokerServiceUrlTls() string {
+	if x != nil && x.BrokerServiceUrlTls != nil {
+		return *x.BrokerServiceUrlTls
+	}
+	return ""
+}
+
+type CommandWatchTcAssignmentsUpdate_Snapshot struct {
+	state         protoimpl.MessageState                        `protogen:"open.v1"`
+	Parallelism   *uint32                                       `protobuf:"varint,1,req,name=parallelism" json:"parallelism,omitempty"`
+	Assignments   []*CommandWatchTcAssignmentsUpdate_Assignment `protobuf:"bytes,2,rep,name=assignments" json:"assignments,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommandWatchTcAssignmentsUpdate_Snapshot) Reset() {
+	*x = CommandWatchTcAssignmentsUpdate_Snapshot{}
+	mi := &file_pulsar_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommandWatchTcAssignmentsUpdate_Snapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommandWatchTcAssignmentsUpdate_Snapshot) ProtoMessage() {}
+
+func (x *CommandWatchTcAssignmentsUpdate_Snapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommandWatchTcAssignmentsUpdate_Snapshot.ProtoReflect.Descriptor instead.
+func (*CommandWatchTcAssignmentsUpdate_Snapshot) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{91, 1}
+}
+
+func (x *CommandWatchTcAssignmentsUpdate_Snapshot) GetParallelism() uint32 {
+	if x != nil && x.Parallelism != nil {
+		return *x.Parallelism
+	}
+	return 0
+}
+
+func (x *CommandWatchTcAssignmentsUpdate_Snapshot) GetAssignments() []*CommandWatchTcAssignmentsUpdate_Assignment {
+	if x != nil {
+		return x.Assignments
+	}
+	return nil
+}
+
 var File_pulsar_proto protoreflect.FileDescriptor
 
 const file_pulsar_proto_rawDesc = "" +
@@ -7864,7 +9498,7 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x0eEncryptionKeys\x12\x10\n" +
 	"\x03key\x18\x01 \x02(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x02(\fR\x05value\x127\n" +
-	"\bmetadata\x18\x03 \x03(\v2\x1b.geminga.pulsar.v1.KeyValueR\bmetadata\"\x88\n" +
+	"\bmetadata\x18\x03 \x03(\v2\x1b.geminga.pulsar.v1.KeyValueR\bmetadata\"\xd4\n" +
 	"\n" +
 	"\x0fMessageMetadata\x12#\n" +
 	"\rproducer_name\x18\x01 \x02(\tR\fproducerName\x12\x1f\n" +
@@ -7900,7 +9534,9 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x13num_chunks_from_msg\x18\x1b \x01(\x05R\x10numChunksFromMsg\x12/\n" +
 	"\x14total_chunk_msg_size\x18\x1c \x01(\x05R\x11totalChunkMsgSize\x12\x19\n" +
 	"\bchunk_id\x18\x1d \x01(\x05R\achunkId\x123\n" +
-	"\x12null_partition_key\x18\x1e \x01(\b:\x05falseR\x10nullPartitionKey\x12&\n" +
+	"\x12null_partition_key\x18\x1e \x01(\b:\x05falseR\x10nullPartitionKey\x12$\n" +
+	"\x0eentry_hash_min\x18! \x01(\x05R\fentryHashMin\x12$\n" +
+	"\x0eentry_hash_max\x18\" \x01(\x05R\fentryHashMax\x12&\n" +
 	"\vkafka_batch\x18d \x01(\b:\x05falseR\n" +
 	"kafkaBatch\"p\n" +
 	"&ReplicatedSubscriptionsSnapshotRequest\x12\x1f\n" +
@@ -7988,14 +9624,16 @@ const file_pulsar_proto_rawDesc = "" +
 	"\rLocalDateTime\x10\x13\x12\x12\n" +
 	"\x0eProtobufNative\x10\x14\x12\x0f\n" +
 	"\vAutoConsume\x10\x15\x12\f\n" +
-	"\bExternal\x10\x16\"\xa0\x04\n" +
+	"\bExternal\x10\x16\"\xad\x05\n" +
 	"\fFeatureFlags\x129\n" +
 	"\x15supports_auth_refresh\x18\x01 \x01(\b:\x05falseR\x13supportsAuthRefresh\x12J\n" +
 	"\x1esupports_broker_entry_metadata\x18\x02 \x01(\b:\x05falseR\x1bsupportsBrokerEntryMetadata\x12A\n" +
 	"\x19supports_partial_producer\x18\x03 \x01(\b:\x05falseR\x17supportsPartialProducer\x12=\n" +
 	"\x17supports_topic_watchers\x18\x04 \x01(\b:\x05falseR\x15supportsTopicWatchers\x12y\n" +
 	"7supports_get_partitioned_metadata_without_auto_creation\x18\x05 \x01(\b:\x05falseR1supportsGetPartitionedMetadataWithoutAutoCreation\x12O\n" +
-	"\"supports_repl_dedup_by_lid_and_eid\x18\x06 \x01(\b:\x05falseR\x1csupportsReplDedupByLidAndEid\x12;\n" +
+	"\"supports_repl_dedup_by_lid_and_eid\x18\x06 \x01(\b:\x05falseR\x1csupportsReplDedupByLidAndEid\x12?\n" +
+	"\x18supports_scalable_topics\x18\b \x01(\b:\x05falseR\x16supportsScalableTopics\x12J\n" +
+	"\x1esupports_tc_metadata_discovery\x18\t \x01(\b:\x05falseR\x1bsupportsTcMetadataDiscovery\x12;\n" +
 	"\x16supports_kafka_batches\x18d \x01(\b:\x05falseR\x14supportsKafkaBatches\"\x95\x04\n" +
 	"\x0eCommandConnect\x12%\n" +
 	"\x0eclient_version\x18\x01 \x02(\tR\rclientVersion\x12>\n" +
@@ -8196,13 +9834,14 @@ const file_pulsar_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x02 \x02(\x04R\trequestId\x12:\n" +
 	"\x18assignedBrokerServiceUrl\x18\x03 \x01(\tR\x18assignedBrokerServiceUrl\x12@\n" +
-	"\x1bassignedBrokerServiceUrlTls\x18\x04 \x01(\tR\x1bassignedBrokerServiceUrlTls\"\xd5\x01\n" +
+	"\x1bassignedBrokerServiceUrlTls\x18\x04 \x01(\tR\x1bassignedBrokerServiceUrlTls\"\x90\x02\n" +
 	"\rKeySharedMeta\x12F\n" +
 	"\rkeySharedMode\x18\x01 \x02(\x0e2 .geminga.pulsar.v1.KeySharedModeR\rkeySharedMode\x12;\n" +
 	"\n" +
 	"hashRanges\x18\x03 \x03(\v2\x1b.geminga.pulsar.v1.IntRangeR\n" +
 	"hashRanges\x12?\n" +
-	"\x17allowOutOfOrderDelivery\x18\x04 \x01(\b:\x05falseR\x17allowOutOfOrderDelivery\"\x86\t\n" +
+	"\x17allowOutOfOrderDelivery\x18\x04 \x01(\b:\x05falseR\x17allowOutOfOrderDelivery\x129\n" +
+	"\x15entry_bucket_dispatch\x18\x05 \x01(\b:\x05falseR\x13entryBucketDispatch\"\x86\t\n" +
 	"\x10CommandSubscribe\x12\x14\n" +
 	"\x05topic\x18\x01 \x02(\tR\x05topic\x12\"\n" +
 	"\fsubscription\x18\x02 \x02(\tR\fsubscription\x12E\n" +
@@ -8497,7 +10136,129 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x10txnid_least_bits\x18\x02 \x01(\x04:\x010R\x0etxnidLeastBits\x12)\n" +
 	"\x0ftxnid_most_bits\x18\x03 \x01(\x04:\x010R\rtxnidMostBits\x124\n" +
 	"\x05error\x18\x04 \x01(\x0e2\x1e.geminga.pulsar.v1.ServerErrorR\x05error\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\"\xa01\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\"\xfb\x03\n" +
+	"\x0fScalableSegment\x12\x1d\n" +
+	"\n" +
+	"segment_id\x18\x01 \x02(\x04R\tsegmentId\x12\x1d\n" +
+	"\n" +
+	"hash_start\x18\x02 \x02(\rR\thashStart\x12\x19\n" +
+	"\bhash_end\x18\x03 \x02(\rR\ahashEnd\x12>\n" +
+	"\x05state\x18\x04 \x02(\x0e2(.geminga.pulsar.v1.ScalableSegment.StateR\x05state\x12\x1d\n" +
+	"\n" +
+	"parent_ids\x18\x05 \x03(\x04R\tparentIds\x12\x1b\n" +
+	"\tchild_ids\x18\x06 \x03(\x04R\bchildIds\x12(\n" +
+	"\x10created_at_epoch\x18\a \x02(\x04R\x0ecreatedAtEpoch\x12&\n" +
+	"\x0fsealed_at_epoch\x18\b \x01(\x04R\rsealedAtEpoch\x12\"\n" +
+	"\rcreated_at_ms\x18\t \x02(\x04R\vcreatedAtMs\x12 \n" +
+	"\fsealed_at_ms\x18\n" +
+	" \x01(\x04R\n" +
+	"sealedAtMs\x12*\n" +
+	"\x11legacy_topic_name\x18\v \x01(\tR\x0flegacyTopicName\x12.\n" +
+	"\x13entry_bucket_splits\x18\f \x03(\rR\x11entryBucketSplits\"\x1f\n" +
+	"\x05State\x12\n" +
+	"\n" +
+	"\x06ACTIVE\x10\x00\x12\n" +
+	"\n" +
+	"\x06SEALED\x10\x01\"\xd4\x01\n" +
+	"\rScalableGraph\x12\x14\n" +
+	"\x05epoch\x18\x01 \x02(\x04R\x05epoch\x12>\n" +
+	"\bsegments\x18\x02 \x03(\v2\".geminga.pulsar.v1.ScalableSegmentR\bsegments\x122\n" +
+	"\x15controller_broker_url\x18\x04 \x01(\tR\x13controllerBrokerUrl\x129\n" +
+	"\x19controller_broker_url_tls\x18\x05 \x01(\tR\x16controllerBrokerUrlTls\"\x83\x01\n" +
+	"\x1aCommandScalableTopicLookup\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x01 \x02(\x04R\tsessionId\x12\x14\n" +
+	"\x05topic\x18\x02 \x02(\tR\x05topic\x120\n" +
+	"\x11create_if_missing\x18\x03 \x01(\b:\x04trueR\x0fcreateIfMissing\"\xf3\x01\n" +
+	"\x1aCommandScalableTopicUpdate\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x01 \x02(\x04R\tsessionId\x126\n" +
+	"\x05graph\x18\x02 \x01(\v2 .geminga.pulsar.v1.ScalableGraphR\x05graph\x124\n" +
+	"\x05error\x18\x03 \x01(\x0e2\x1e.geminga.pulsar.v1.ServerErrorR\x05error\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12.\n" +
+	"\x13resolved_topic_name\x18\x05 \x01(\tR\x11resolvedTopicName\":\n" +
+	"\x19CommandScalableTopicClose\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x01 \x02(\x04R\tsessionId\"\xce\x02\n" +
+	"\x1dCommandScalableTopicSubscribe\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x01 \x02(\x04R\trequestId\x12\x14\n" +
+	"\x05topic\x18\x02 \x02(\tR\x05topic\x12\"\n" +
+	"\fsubscription\x18\x03 \x02(\tR\fsubscription\x12#\n" +
+	"\rconsumer_name\x18\x04 \x02(\tR\fconsumerName\x12\x1f\n" +
+	"\vconsumer_id\x18\x05 \x02(\x04R\n" +
+	"consumerId\x12b\n" +
+	"\rconsumer_type\x18\x06 \x02(\x0e2=.geminga.pulsar.v1.CommandScalableTopicSubscribe.ConsumerTypeR\fconsumerType\"*\n" +
+	"\fConsumerType\x12\n" +
+	"\n" +
+	"\x06STREAM\x10\x00\x12\x0e\n" +
+	"\n" +
+	"CHECKPOINT\x10\x01\"\xd9\x01\n" +
+	"\x17ScalableAssignedSegment\x12\x1d\n" +
+	"\n" +
+	"segment_id\x18\x01 \x02(\x04R\tsegmentId\x12\x1d\n" +
+	"\n" +
+	"hash_start\x18\x02 \x02(\rR\thashStart\x12\x19\n" +
+	"\bhash_end\x18\x03 \x02(\rR\ahashEnd\x12#\n" +
+	"\rsegment_topic\x18\x04 \x02(\tR\fsegmentTopic\x12@\n" +
+	"\rbucket_ranges\x18\x05 \x03(\v2\x1b.geminga.pulsar.v1.IntRangeR\fbucketRanges\"\x7f\n" +
+	"\x12ScalableAssignment\x12!\n" +
+	"\flayout_epoch\x18\x01 \x02(\x04R\vlayoutEpoch\x12F\n" +
+	"\bsegments\x18\x02 \x03(\v2*.geminga.pulsar.v1.ScalableAssignedSegmentR\bsegments\"\xdd\x01\n" +
+	"%CommandScalableTopicSubscribeResponse\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x01 \x02(\x04R\trequestId\x124\n" +
+	"\x05error\x18\x02 \x01(\x0e2\x1e.geminga.pulsar.v1.ServerErrorR\x05error\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12E\n" +
+	"\n" +
+	"assignment\x18\x04 \x01(\v2%.geminga.pulsar.v1.ScalableAssignmentR\n" +
+	"assignment\"\x8e\x01\n" +
+	"$CommandScalableTopicAssignmentUpdate\x12\x1f\n" +
+	"\vconsumer_id\x18\x01 \x02(\x04R\n" +
+	"consumerId\x12E\n" +
+	"\n" +
+	"assignment\x18\x02 \x02(\v2%.geminga.pulsar.v1.ScalableAssignmentR\n" +
+	"assignment\"a\n" +
+	"\x1fCommandScalableTopicUnsubscribe\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x01 \x02(\x04R\trequestId\x12\x1f\n" +
+	"\vconsumer_id\x18\x02 \x02(\x04R\n" +
+	"consumerId\"\xc0\x01\n" +
+	"\x1aCommandWatchScalableTopics\x12\x19\n" +
+	"\bwatch_id\x18\x01 \x02(\x04R\awatchId\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x02(\tR\tnamespace\x12F\n" +
+	"\x10property_filters\x18\x03 \x03(\v2\x1b.geminga.pulsar.v1.KeyValueR\x0fpropertyFilters\x12!\n" +
+	"\fcurrent_hash\x18\x04 \x01(\tR\vcurrentHash\"\x91\x03\n" +
+	" CommandWatchScalableTopicsUpdate\x12\x19\n" +
+	"\bwatch_id\x18\x01 \x02(\x04R\awatchId\x12X\n" +
+	"\bsnapshot\x18\x02 \x01(\v2<.geminga.pulsar.v1.CommandWatchScalableTopicsUpdate.SnapshotR\bsnapshot\x12L\n" +
+	"\x04diff\x18\x03 \x01(\v28.geminga.pulsar.v1.CommandWatchScalableTopicsUpdate.DiffR\x04diff\x124\n" +
+	"\x05error\x18\x04 \x01(\x0e2\x1e.geminga.pulsar.v1.ServerErrorR\x05error\x12\x18\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x1a\"\n" +
+	"\bSnapshot\x12\x16\n" +
+	"\x06topics\x18\x01 \x03(\tR\x06topics\x1a6\n" +
+	"\x04Diff\x12\x14\n" +
+	"\x05added\x18\x01 \x03(\tR\x05added\x12\x18\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\"<\n" +
+	"\x1fCommandWatchScalableTopicsClose\x12\x19\n" +
+	"\bwatch_id\x18\x01 \x02(\x04R\awatchId\"6\n" +
+	"\x19CommandWatchTcAssignments\x12\x19\n" +
+	"\bwatch_id\x18\x01 \x02(\x04R\awatchId\"\xfc\x03\n" +
+	"\x1fCommandWatchTcAssignmentsUpdate\x12\x19\n" +
+	"\bwatch_id\x18\x01 \x02(\x04R\awatchId\x12W\n" +
+	"\bsnapshot\x18\x02 \x01(\v2;.geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate.SnapshotR\bsnapshot\x124\n" +
+	"\x05error\x18\x03 \x01(\x0e2\x1e.geminga.pulsar.v1.ServerErrorR\x05error\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x1a\x84\x01\n" +
+	"\n" +
+	"Assignment\x12\x13\n" +
+	"\x05tc_id\x18\x01 \x02(\rR\x04tcId\x12,\n" +
+	"\x12broker_service_url\x18\x02 \x01(\tR\x10brokerServiceUrl\x123\n" +
+	"\x16broker_service_url_tls\x18\x03 \x01(\tR\x13brokerServiceUrlTls\x1a\x8d\x01\n" +
+	"\bSnapshot\x12 \n" +
+	"\vparallelism\x18\x01 \x02(\rR\vparallelism\x12_\n" +
+	"\vassignments\x18\x02 \x03(\v2=.geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate.AssignmentR\vassignments\";\n" +
+	"\x1eCommandWatchTcAssignmentsClose\x12\x19\n" +
+	"\bwatch_id\x18\x01 \x02(\x04R\awatchId\"\xaf?\n" +
 	"\vBaseCommand\x127\n" +
 	"\x04type\x18\x01 \x02(\x0e2#.geminga.pulsar.v1.BaseCommand.TypeR\x04type\x12;\n" +
 	"\aconnect\x18\x02 \x01(\v2!.geminga.pulsar.v1.CommandConnectR\aconnect\x12A\n" +
@@ -8559,8 +10320,20 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x15watchTopicListSuccess\x18A \x01(\v2/.geminga.pulsar.v1.CommandWatchTopicListSuccessR\x15watchTopicListSuccess\x12V\n" +
 	"\x10watchTopicUpdate\x18B \x01(\v2*.geminga.pulsar.v1.CommandWatchTopicUpdateR\x10watchTopicUpdate\x12_\n" +
 	"\x13watchTopicListClose\x18C \x01(\v2-.geminga.pulsar.v1.CommandWatchTopicListCloseR\x13watchTopicListClose\x12M\n" +
-	"\rtopicMigrated\x18D \x01(\v2'.geminga.pulsar.v1.CommandTopicMigratedR\rtopicMigrated\"\x9a\n" +
-	"\n" +
+	"\rtopicMigrated\x18D \x01(\v2'.geminga.pulsar.v1.CommandTopicMigratedR\rtopicMigrated\x12_\n" +
+	"\x13scalableTopicLookup\x18F \x01(\v2-.geminga.pulsar.v1.CommandScalableTopicLookupR\x13scalableTopicLookup\x12_\n" +
+	"\x13scalableTopicUpdate\x18G \x01(\v2-.geminga.pulsar.v1.CommandScalableTopicUpdateR\x13scalableTopicUpdate\x12\\\n" +
+	"\x12scalableTopicClose\x18H \x01(\v2,.geminga.pulsar.v1.CommandScalableTopicCloseR\x12scalableTopicClose\x12h\n" +
+	"\x16scalableTopicSubscribe\x18I \x01(\v20.geminga.pulsar.v1.CommandScalableTopicSubscribeR\x16scalableTopicSubscribe\x12\x80\x01\n" +
+	"\x1escalableTopicSubscribeResponse\x18J \x01(\v28.geminga.pulsar.v1.CommandScalableTopicSubscribeResponseR\x1escalableTopicSubscribeResponse\x12}\n" +
+	"\x1dscalableTopicAssignmentUpdate\x18K \x01(\v27.geminga.pulsar.v1.CommandScalableTopicAssignmentUpdateR\x1dscalableTopicAssignmentUpdate\x12_\n" +
+	"\x13watchScalableTopics\x18L \x01(\v2-.geminga.pulsar.v1.CommandWatchScalableTopicsR\x13watchScalableTopics\x12q\n" +
+	"\x19watchScalableTopicsUpdate\x18M \x01(\v23.geminga.pulsar.v1.CommandWatchScalableTopicsUpdateR\x19watchScalableTopicsUpdate\x12n\n" +
+	"\x18watchScalableTopicsClose\x18N \x01(\v22.geminga.pulsar.v1.CommandWatchScalableTopicsCloseR\x18watchScalableTopicsClose\x12\\\n" +
+	"\x12watchTcAssignments\x18O \x01(\v2,.geminga.pulsar.v1.CommandWatchTcAssignmentsR\x12watchTcAssignments\x12n\n" +
+	"\x18watchTcAssignmentsUpdate\x18P \x01(\v22.geminga.pulsar.v1.CommandWatchTcAssignmentsUpdateR\x18watchTcAssignmentsUpdate\x12k\n" +
+	"\x17watchTcAssignmentsClose\x18Q \x01(\v21.geminga.pulsar.v1.CommandWatchTcAssignmentsCloseR\x17watchTcAssignmentsClose\x12n\n" +
+	"\x18scalableTopicUnsubscribe\x18R \x01(\v22.geminga.pulsar.v1.CommandScalableTopicUnsubscribeR\x18scalableTopicUnsubscribe\"\xae\r\n" +
 	"\x04Type\x12\v\n" +
 	"\aCONNECT\x10\x02\x12\r\n" +
 	"\tCONNECTED\x10\x03\x12\r\n" +
@@ -8623,7 +10396,20 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x18WATCH_TOPIC_LIST_SUCCESS\x10A\x12\x16\n" +
 	"\x12WATCH_TOPIC_UPDATE\x10B\x12\x1a\n" +
 	"\x16WATCH_TOPIC_LIST_CLOSE\x10C\x12\x12\n" +
-	"\x0eTOPIC_MIGRATED\x10D*D\n" +
+	"\x0eTOPIC_MIGRATED\x10D\x12\x19\n" +
+	"\x15SCALABLE_TOPIC_LOOKUP\x10F\x12\x19\n" +
+	"\x15SCALABLE_TOPIC_UPDATE\x10G\x12\x18\n" +
+	"\x14SCALABLE_TOPIC_CLOSE\x10H\x12\x1c\n" +
+	"\x18SCALABLE_TOPIC_SUBSCRIBE\x10I\x12%\n" +
+	"!SCALABLE_TOPIC_SUBSCRIBE_RESPONSE\x10J\x12$\n" +
+	" SCALABLE_TOPIC_ASSIGNMENT_UPDATE\x10K\x12\x19\n" +
+	"\x15WATCH_SCALABLE_TOPICS\x10L\x12 \n" +
+	"\x1cWATCH_SCALABLE_TOPICS_UPDATE\x10M\x12\x1f\n" +
+	"\x1bWATCH_SCALABLE_TOPICS_CLOSE\x10N\x12\x18\n" +
+	"\x14WATCH_TC_ASSIGNMENTS\x10O\x12\x1f\n" +
+	"\x1bWATCH_TC_ASSIGNMENTS_UPDATE\x10P\x12\x1e\n" +
+	"\x1aWATCH_TC_ASSIGNMENTS_CLOSE\x10Q\x12\x1e\n" +
+	"\x1aSCALABLE_TOPIC_UNSUBSCRIBE\x10R*D\n" +
 	"\x0fCompressionType\x12\b\n" +
 	"\x04NONE\x10\x00\x12\a\n" +
 	"\x03LZ4\x10\x01\x12\b\n" +
@@ -8716,8 +10502,8 @@ func file_pulsar_proto_rawDescGZIP() []byte {
 	return file_pulsar_proto_rawDescData
 }
 
-var file_pulsar_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
-var file_pulsar_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
+var file_pulsar_proto_enumTypes = make([]protoimpl.EnumInfo, 19)
+var file_pulsar_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
 var file_pulsar_proto_goTypes = []any{
 	(CompressionType)(0),    // 0: geminga.pulsar.v1.CompressionType
 	(ServerError)(0),        // 1: geminga.pulsar.v1.ServerError
@@ -8735,217 +10521,270 @@ var file_pulsar_proto_goTypes = []any{
 	(CommandAck_AckType)(0),                                 // 13: geminga.pulsar.v1.CommandAck.AckType
 	(CommandAck_ValidationError)(0),                         // 14: geminga.pulsar.v1.CommandAck.ValidationError
 	(CommandTopicMigrated_ResourceType)(0),                  // 15: geminga.pulsar.v1.CommandTopicMigrated.ResourceType
-	(BaseCommand_Type)(0),                                   // 16: geminga.pulsar.v1.BaseCommand.Type
-	(*KeyValue)(nil),                                        // 17: geminga.pulsar.v1.KeyValue
-	(*KeyLongValue)(nil),                                    // 18: geminga.pulsar.v1.KeyLongValue
-	(*EncryptionKeys)(nil),                                  // 19: geminga.pulsar.v1.EncryptionKeys
-	(*MessageMetadata)(nil),                                 // 20: geminga.pulsar.v1.MessageMetadata
-	(*ReplicatedSubscriptionsSnapshotRequest)(nil),          // 21: geminga.pulsar.v1.ReplicatedSubscriptionsSnapshotRequest
-	(*ReplicatedSubscriptionsSnapshotResponse)(nil),         // 22: geminga.pulsar.v1.ReplicatedSubscriptionsSnapshotResponse
-	(*ReplicatedSubscriptionsUpdate)(nil),                   // 23: geminga.pulsar.v1.ReplicatedSubscriptionsUpdate
-	(*ClusterMessageId)(nil),                                // 24: geminga.pulsar.v1.ClusterMessageId
-	(*MarkersMessageIdData)(nil),                            // 25: geminga.pulsar.v1.MarkersMessageIdData
-	(*SingleMessageMetadata)(nil),                           // 26: geminga.pulsar.v1.SingleMessageMetadata
-	(*BrokerEntryMetadata)(nil),                             // 27: geminga.pulsar.v1.BrokerEntryMetadata
-	(*MessageIdData)(nil),                                   // 28: geminga.pulsar.v1.MessageIdData
-	(*IntRange)(nil),                                        // 29: geminga.pulsar.v1.IntRange
-	(*Schema)(nil),                                          // 30: geminga.pulsar.v1.Schema
-	(*FeatureFlags)(nil),                                    // 31: geminga.pulsar.v1.FeatureFlags
-	(*CommandConnect)(nil),                                  // 32: geminga.pulsar.v1.CommandConnect
-	(*CommandConnected)(nil),                                // 33: geminga.pulsar.v1.CommandConnected
-	(*AuthData)(nil),                                        // 34: geminga.pulsar.v1.AuthData
-	(*CommandAuthChallenge)(nil),                            // 35: geminga.pulsar.v1.CommandAuthChallenge
-	(*CommandAuthResponse)(nil),                             // 36: geminga.pulsar.v1.CommandAuthResponse
-	(*CommandPing)(nil),                                     // 37: geminga.pulsar.v1.CommandPing
-	(*CommandPong)(nil),                                     // 38: geminga.pulsar.v1.CommandPong
-	(*CommandPartitionedTopicMetadata)(nil),                 // 39: geminga.pulsar.v1.CommandPartitionedTopicMetadata
-	(*CommandPartitionedTopicMetadataResponse)(nil),         // 40: geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse
-	(*CommandLookupTopic)(nil),                              // 41: geminga.pulsar.v1.CommandLookupTopic
-	(*CommandLookupTopicResponse)(nil),                      // 42: geminga.pulsar.v1.CommandLookupTopicResponse
-	(*CommandGetTopicsOfNamespace)(nil),                     // 43: geminga.pulsar.v1.CommandGetTopicsOfNamespace
-	(*CommandGetTopicsOfNamespaceResponse)(nil),             // 44: geminga.pulsar.v1.CommandGetTopicsOfNamespaceResponse
-	(*CommandWatchTopicList)(nil),                           // 45: geminga.pulsar.v1.CommandWatchTopicList
-	(*CommandWatchTopicListSuccess)(nil),                    // 46: geminga.pulsar.v1.CommandWatchTopicListSuccess
-	(*CommandWatchTopicUpdate)(nil),                         // 47: geminga.pulsar.v1.CommandWatchTopicUpdate
-	(*CommandWatchTopicListClose)(nil),                      // 48: geminga.pulsar.v1.CommandWatchTopicListClose
-	(*CommandProducer)(nil),                                 // 49: geminga.pulsar.v1.CommandProducer
-	(*CommandProducerSuccess)(nil),                          // 50: geminga.pulsar.v1.CommandProducerSuccess
-	(*CommandSend)(nil),                                     // 51: geminga.pulsar.v1.CommandSend
-	(*CommandSendReceipt)(nil),                              // 52: geminga.pulsar.v1.CommandSendReceipt
-	(*CommandSendError)(nil),                                // 53: geminga.pulsar.v1.CommandSendError
-	(*CommandCloseProducer)(nil),                            // 54: geminga.pulsar.v1.CommandCloseProducer
-	(*KeySharedMeta)(nil),                                   // 55: geminga.pulsar.v1.KeySharedMeta
-	(*CommandSubscribe)(nil),                                // 56: geminga.pulsar.v1.CommandSubscribe
-	(*CommandFlow)(nil),                                     // 57: geminga.pulsar.v1.CommandFlow
-	(*CommandMessage)(nil),                                  // 58: geminga.pulsar.v1.CommandMessage
-	(*CommandAck)(nil),                                      // 59: geminga.pulsar.v1.CommandAck
-	(*CommandAckResponse)(nil),                              // 60: geminga.pulsar.v1.CommandAckResponse
-	(*CommandRedeliverUnacknowledgedMessages)(nil),          // 61: geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages
-	(*CommandActiveConsumerChange)(nil),                     // 62: geminga.pulsar.v1.CommandActiveConsumerChange
-	(*CommandUnsubscribe)(nil),                              // 63: geminga.pulsar.v1.CommandUnsubscribe
-	(*CommandSeek)(nil),                                     // 64: geminga.pulsar.v1.CommandSeek
-	(*CommandGetLastMessageId)(nil),                         // 65: geminga.pulsar.v1.CommandGetLastMessageId
-	(*CommandGetLastMessageIdResponse)(nil),                 // 66: geminga.pulsar.v1.CommandGetLastMessageIdResponse
-	(*CommandConsumerStats)(nil),                            // 67: geminga.pulsar.v1.CommandConsumerStats
-	(*CommandConsumerStatsResponse)(nil),                    // 68: geminga.pulsar.v1.CommandConsumerStatsResponse
-	(*CommandReachedEndOfTopic)(nil),                        // 69: geminga.pulsar.v1.CommandReachedEndOfTopic
-	(*CommandCloseConsumer)(nil),                            // 70: geminga.pulsar.v1.CommandCloseConsumer
-	(*CommandTopicMigrated)(nil),                            // 71: geminga.pulsar.v1.CommandTopicMigrated
-	(*CommandSuccess)(nil),                                  // 72: geminga.pulsar.v1.CommandSuccess
-	(*CommandError)(nil),                                    // 73: geminga.pulsar.v1.CommandError
-	(*CommandGetSchema)(nil),                                // 74: geminga.pulsar.v1.CommandGetSchema
-	(*CommandGetSchemaResponse)(nil),                        // 75: geminga.pulsar.v1.CommandGetSchemaResponse
-	(*CommandGetOrCreateSchema)(nil),                        // 76: geminga.pulsar.v1.CommandGetOrCreateSchema
-	(*CommandGetOrCreateSchemaResponse)(nil),                // 77: geminga.pulsar.v1.CommandGetOrCreateSchemaResponse
-	(*Subscription)(nil),                                    // 78: geminga.pulsar.v1.Subscription
-	(*CommandTcClientConnectRequest)(nil),                   // 79: geminga.pulsar.v1.CommandTcClientConnectRequest
-	(*CommandTcClientConnectResponse)(nil),                  // 80: geminga.pulsar.v1.CommandTcClientConnectResponse
-	(*CommandNewTxn)(nil),                                   // 81: geminga.pulsar.v1.CommandNewTxn
-	(*CommandNewTxnResponse)(nil),                           // 82: geminga.pulsar.v1.CommandNewTxnResponse
-	(*CommandAddPartitionToTxn)(nil),                        // 83: geminga.pulsar.v1.CommandAddPartitionToTxn
-	(*CommandAddPartitionToTxnResponse)(nil),                // 84: geminga.pulsar.v1.CommandAddPartitionToTxnResponse
-	(*CommandAddSubscriptionToTxn)(nil),                     // 85: geminga.pulsar.v1.CommandAddSubscriptionToTxn
-	(*CommandAddSubscriptionToTxnResponse)(nil),             // 86: geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse
-	(*CommandEndTxn)(nil),                                   // 87: geminga.pulsar.v1.CommandEndTxn
-	(*CommandEndTxnResponse)(nil),                           // 88: geminga.pulsar.v1.CommandEndTxnResponse
-	(*CommandEndTxnOnPartition)(nil),                        // 89: geminga.pulsar.v1.CommandEndTxnOnPartition
-	(*CommandEndTxnOnPartitionResponse)(nil),                // 90: geminga.pulsar.v1.CommandEndTxnOnPartitionResponse
-	(*CommandEndTxnOnSubscription)(nil),                     // 91: geminga.pulsar.v1.CommandEndTxnOnSubscription
-	(*CommandEndTxnOnSubscriptionResponse)(nil),             // 92: geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse
-	(*BaseCommand)(nil),                                     // 93: geminga.pulsar.v1.BaseCommand
+	(ScalableSegment_State)(0),                              // 16: geminga.pulsar.v1.ScalableSegment.State
+	(CommandScalableTopicSubscribe_ConsumerType)(0),         // 17: geminga.pulsar.v1.CommandScalableTopicSubscribe.ConsumerType
+	(BaseCommand_Type)(0),                                   // 18: geminga.pulsar.v1.BaseCommand.Type
+	(*KeyValue)(nil),                                        // 19: geminga.pulsar.v1.KeyValue
+	(*KeyLongValue)(nil),                                    // 20: geminga.pulsar.v1.KeyLongValue
+	(*EncryptionKeys)(nil),                                  // 21: geminga.pulsar.v1.EncryptionKeys
+	(*MessageMetadata)(nil),                                 // 22: geminga.pulsar.v1.MessageMetadata
+	(*ReplicatedSubscriptionsSnapshotRequest)(nil),          // 23: geminga.pulsar.v1.ReplicatedSubscriptionsSnapshotRequest
+	(*ReplicatedSubscriptionsSnapshotResponse)(nil),         // 24: geminga.pulsar.v1.ReplicatedSubscriptionsSnapshotResponse
+	(*ReplicatedSubscriptionsUpdate)(nil),                   // 25: geminga.pulsar.v1.ReplicatedSubscriptionsUpdate
+	(*ClusterMessageId)(nil),                                // 26: geminga.pulsar.v1.ClusterMessageId
+	(*MarkersMessageIdData)(nil),                            // 27: geminga.pulsar.v1.MarkersMessageIdData
+	(*SingleMessageMetadata)(nil),                           // 28: geminga.pulsar.v1.SingleMessageMetadata
+	(*BrokerEntryMetadata)(nil),                             // 29: geminga.pulsar.v1.BrokerEntryMetadata
+	(*MessageIdData)(nil),                                   // 30: geminga.pulsar.v1.MessageIdData
+	(*IntRange)(nil),                                        // 31: geminga.pulsar.v1.IntRange
+	(*Schema)(nil),                                          // 32: geminga.pulsar.v1.Schema
+	(*FeatureFlags)(nil),                                    // 33: geminga.pulsar.v1.FeatureFlags
+	(*CommandConnect)(nil),                                  // 34: geminga.pulsar.v1.CommandConnect
+	(*CommandConnected)(nil),                                // 35: geminga.pulsar.v1.CommandConnected
+	(*AuthData)(nil),                                        // 36: geminga.pulsar.v1.AuthData
+	(*CommandAuthChallenge)(nil),                            // 37: geminga.pulsar.v1.CommandAuthChallenge
+	(*CommandAuthResponse)(nil),                             // 38: geminga.pulsar.v1.CommandAuthResponse
+	(*CommandPing)(nil),                                     // 39: geminga.pulsar.v1.CommandPing
+	(*CommandPong)(nil),                                     // 40: geminga.pulsar.v1.CommandPong
+	(*CommandPartitionedTopicMetadata)(nil),                 // 41: geminga.pulsar.v1.CommandPartitionedTopicMetadata
+	(*CommandPartitionedTopicMetadataResponse)(nil),         // 42: geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse
+	(*CommandLookupTopic)(nil),                              // 43: geminga.pulsar.v1.CommandLookupTopic
+	(*CommandLookupTopicResponse)(nil),                      // 44: geminga.pulsar.v1.CommandLookupTopicResponse
+	(*CommandGetTopicsOfNamespace)(nil),                     // 45: geminga.pulsar.v1.CommandGetTopicsOfNamespace
+	(*CommandGetTopicsOfNamespaceResponse)(nil),             // 46: geminga.pulsar.v1.CommandGetTopicsOfNamespaceResponse
+	(*CommandWatchTopicList)(nil),                           // 47: geminga.pulsar.v1.CommandWatchTopicList
+	(*CommandWatchTopicListSuccess)(nil),                    // 48: geminga.pulsar.v1.CommandWatchTopicListSuccess
+	(*CommandWatchTopicUpdate)(nil),                         // 49: geminga.pulsar.v1.CommandWatchTopicUpdate
+	(*CommandWatchTopicListClose)(nil),                      // 50: geminga.pulsar.v1.CommandWatchTopicListClose
+	(*CommandProducer)(nil),                                 // 51: geminga.pulsar.v1.CommandProducer
+	(*CommandProducerSuccess)(nil),                          // 52: geminga.pulsar.v1.CommandProducerSuccess
+	(*CommandSend)(nil),                                     // 53: geminga.pulsar.v1.CommandSend
+	(*CommandSendReceipt)(nil),                              // 54: geminga.pulsar.v1.CommandSendReceipt
+	(*CommandSendError)(nil),                                // 55: geminga.pulsar.v1.CommandSendError
+	(*CommandCloseProducer)(nil),                            // 56: geminga.pulsar.v1.CommandCloseProducer
+	(*KeySharedMeta)(nil),                                   // 57: geminga.pulsar.v1.KeySharedMeta
+	(*CommandSubscribe)(nil),                                // 58: geminga.pulsar.v1.CommandSubscribe
+	(*CommandFlow)(nil),                                     // 59: geminga.pulsar.v1.CommandFlow
+	(*CommandMessage)(nil),                                  // 60: geminga.pulsar.v1.CommandMessage
+	(*CommandAck)(nil),                                      // 61: geminga.pulsar.v1.CommandAck
+	(*CommandAckResponse)(nil),                              // 62: geminga.pulsar.v1.CommandAckResponse
+	(*CommandRedeliverUnacknowledgedMessages)(nil),          // 63: geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages
+	(*CommandActiveConsumerChange)(nil),                     // 64: geminga.pulsar.v1.CommandActiveConsumerChange
+	(*CommandUnsubscribe)(nil),                              // 65: geminga.pulsar.v1.CommandUnsubscribe
+	(*CommandSeek)(nil),                                     // 66: geminga.pulsar.v1.CommandSeek
+	(*CommandGetLastMessageId)(nil),                         // 67: geminga.pulsar.v1.CommandGetLastMessageId
+	(*CommandGetLastMessageIdResponse)(nil),                 // 68: geminga.pulsar.v1.CommandGetLastMessageIdResponse
+	(*CommandConsumerStats)(nil),                            // 69: geminga.pulsar.v1.CommandConsumerStats
+	(*CommandConsumerStatsResponse)(nil),                    // 70: geminga.pulsar.v1.CommandConsumerStatsResponse
+	(*CommandReachedEndOfTopic)(nil),                        // 71: geminga.pulsar.v1.CommandReachedEndOfTopic
+	(*CommandCloseConsumer)(nil),                            // 72: geminga.pulsar.v1.CommandCloseConsumer
+	(*CommandTopicMigrated)(nil),                            // 73: geminga.pulsar.v1.CommandTopicMigrated
+	(*CommandSuccess)(nil),                                  // 74: geminga.pulsar.v1.CommandSuccess
+	(*CommandError)(nil),                                    // 75: geminga.pulsar.v1.CommandError
+	(*CommandGetSchema)(nil),                                // 76: geminga.pulsar.v1.CommandGetSchema
+	(*CommandGetSchemaResponse)(nil),                        // 77: geminga.pulsar.v1.CommandGetSchemaResponse
+	(*CommandGetOrCreateSchema)(nil),                        // 78: geminga.pulsar.v1.CommandGetOrCreateSchema
+	(*CommandGetOrCreateSchemaResponse)(nil),                // 79: geminga.pulsar.v1.CommandGetOrCreateSchemaResponse
+	(*Subscription)(nil),                                    // 80: geminga.pulsar.v1.Subscription
+	(*CommandTcClientConnectRequest)(nil),                   // 81: geminga.pulsar.v1.CommandTcClientConnectRequest
+	(*CommandTcClientConnectResponse)(nil),                  // 82: geminga.pulsar.v1.CommandTcClientConnectResponse
+	(*CommandNewTxn)(nil),                                   // 83: geminga.pulsar.v1.CommandNewTxn
+	(*CommandNewTxnResponse)(nil),                           // 84: geminga.pulsar.v1.CommandNewTxnResponse
+	(*CommandAddPartitionToTxn)(nil),                        // 85: geminga.pulsar.v1.CommandAddPartitionToTxn
+	(*CommandAddPartitionToTxnResponse)(nil),                // 86: geminga.pulsar.v1.CommandAddPartitionToTxnResponse
+	(*CommandAddSubscriptionToTxn)(nil),                     // 87: geminga.pulsar.v1.CommandAddSubscriptionToTxn
+	(*CommandAddSubscriptionToTxnResponse)(nil),             // 88: geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse
+	(*CommandEndTxn)(nil),                                   // 89: geminga.pulsar.v1.CommandEndTxn
+	(*CommandEndTxnResponse)(nil),                           // 90: geminga.pulsar.v1.CommandEndTxnResponse
+	(*CommandEndTxnOnPartition)(nil),                        // 91: geminga.pulsar.v1.CommandEndTxnOnPartition
+	(*CommandEndTxnOnPartitionResponse)(nil),                // 92: geminga.pulsar.v1.CommandEndTxnOnPartitionResponse
+	(*CommandEndTxnOnSubscription)(nil),                     // 93: geminga.pulsar.v1.CommandEndTxnOnSubscription
+	(*CommandEndTxnOnSubscriptionResponse)(nil),             // 94: geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse
+	(*ScalableSegment)(nil),                                 // 95: geminga.pulsar.v1.ScalableSegment
+	(*ScalableGraph)(nil),                                   // 96: geminga.pulsar.v1.ScalableGraph
+	(*CommandScalableTopicLookup)(nil),                      // 97: geminga.pulsar.v1.CommandScalableTopicLookup
+	(*CommandScalableTopicUpdate)(nil),                      // 98: geminga.pulsar.v1.CommandScalableTopicUpdate
+	(*CommandScalableTopicClose)(nil),                       // 99: geminga.pulsar.v1.CommandScalableTopicClose
+	(*CommandScalableTopicSubscribe)(nil),                   // 100: geminga.pulsar.v1.CommandScalableTopicSubscribe
+	(*ScalableAssignedSegment)(nil),                         // 101: geminga.pulsar.v1.ScalableAssignedSegment
+	(*ScalableAssignment)(nil),                              // 102: geminga.pulsar.v1.ScalableAssignment
+	(*CommandScalableTopicSubscribeResponse)(nil),           // 103: geminga.pulsar.v1.CommandScalableTopicSubscribeResponse
+	(*CommandScalableTopicAssignmentUpdate)(nil),            // 104: geminga.pulsar.v1.CommandScalableTopicAssignmentUpdate
+	(*CommandScalableTopicUnsubscribe)(nil),                 // 105: geminga.pulsar.v1.CommandScalableTopicUnsubscribe
+	(*CommandWatchScalableTopics)(nil),                      // 106: geminga.pulsar.v1.CommandWatchScalableTopics
+	(*CommandWatchScalableTopicsUpdate)(nil),                // 107: geminga.pulsar.v1.CommandWatchScalableTopicsUpdate
+	(*CommandWatchScalableTopicsClose)(nil),                 // 108: geminga.pulsar.v1.CommandWatchScalableTopicsClose
+	(*CommandWatchTcAssignments)(nil),                       // 109: geminga.pulsar.v1.CommandWatchTcAssignments
+	(*CommandWatchTcAssignmentsUpdate)(nil),                 // 110: geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate
+	(*CommandWatchTcAssignmentsClose)(nil),                  // 111: geminga.pulsar.v1.CommandWatchTcAssignmentsClose
+	(*BaseCommand)(nil),                                     // 112: geminga.pulsar.v1.BaseCommand
+	(*CommandWatchScalableTopicsUpdate_Snapshot)(nil),       // 113: geminga.pulsar.v1.CommandWatchScalableTopicsUpdate.Snapshot
+	(*CommandWatchScalableTopicsUpdate_Diff)(nil),           // 114: geminga.pulsar.v1.CommandWatchScalableTopicsUpdate.Diff
+	(*CommandWatchTcAssignmentsUpdate_Assignment)(nil),      // 115: geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate.Assignment
+	(*CommandWatchTcAssignmentsUpdate_Snapshot)(nil),        // 116: geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate.Snapshot
 }
 var file_pulsar_proto_depIdxs = []int32{
-	17,  // 0: geminga.pulsar.v1.EncryptionKeys.metadata:type_name -> geminga.pulsar.v1.KeyValue
-	17,  // 1: geminga.pulsar.v1.MessageMetadata.properties:type_name -> geminga.pulsar.v1.KeyValue
+	19,  // 0: geminga.pulsar.v1.EncryptionKeys.metadata:type_name -> geminga.pulsar.v1.KeyValue
+	19,  // 1: geminga.pulsar.v1.MessageMetadata.properties:type_name -> geminga.pulsar.v1.KeyValue
 	0,   // 2: geminga.pulsar.v1.MessageMetadata.compression:type_name -> geminga.pulsar.v1.CompressionType
-	19,  // 3: geminga.pulsar.v1.MessageMetadata.encryption_keys:type_name -> geminga.pulsar.v1.EncryptionKeys
-	24,  // 4: geminga.pulsar.v1.ReplicatedSubscriptionsSnapshotResponse.cluster:type_name -> geminga.pulsar.v1.ClusterMessageId
-	24,  // 5: geminga.pulsar.v1.ReplicatedSubscriptionsUpdate.clusters:type_name -> geminga.pulsar.v1.ClusterMessageId
-	25,  // 6: geminga.pulsar.v1.ClusterMessageId.message_id:type_name -> geminga.pulsar.v1.MarkersMessageIdData
-	17,  // 7: geminga.pulsar.v1.SingleMessageMetadata.properties:type_name -> geminga.pulsar.v1.KeyValue
-	28,  // 8: geminga.pulsar.v1.MessageIdData.first_chunk_message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	21,  // 3: geminga.pulsar.v1.MessageMetadata.encryption_keys:type_name -> geminga.pulsar.v1.EncryptionKeys
+	26,  // 4: geminga.pulsar.v1.ReplicatedSubscriptionsSnapshotResponse.cluster:type_name -> geminga.pulsar.v1.ClusterMessageId
+	26,  // 5: geminga.pulsar.v1.ReplicatedSubscriptionsUpdate.clusters:type_name -> geminga.pulsar.v1.ClusterMessageId
+	27,  // 6: geminga.pulsar.v1.ClusterMessageId.message_id:type_name -> geminga.pulsar.v1.MarkersMessageIdData
+	19,  // 7: geminga.pulsar.v1.SingleMessageMetadata.properties:type_name -> geminga.pulsar.v1.KeyValue
+	30,  // 8: geminga.pulsar.v1.MessageIdData.first_chunk_message_id:type_name -> geminga.pulsar.v1.MessageIdData
 	7,   // 9: geminga.pulsar.v1.Schema.type:type_name -> geminga.pulsar.v1.Schema.Type
-	17,  // 10: geminga.pulsar.v1.Schema.properties:type_name -> geminga.pulsar.v1.KeyValue
+	19,  // 10: geminga.pulsar.v1.Schema.properties:type_name -> geminga.pulsar.v1.KeyValue
 	2,   // 11: geminga.pulsar.v1.CommandConnect.auth_method:type_name -> geminga.pulsar.v1.AuthMethod
-	31,  // 12: geminga.pulsar.v1.CommandConnect.feature_flags:type_name -> geminga.pulsar.v1.FeatureFlags
-	31,  // 13: geminga.pulsar.v1.CommandConnected.feature_flags:type_name -> geminga.pulsar.v1.FeatureFlags
-	34,  // 14: geminga.pulsar.v1.CommandAuthChallenge.challenge:type_name -> geminga.pulsar.v1.AuthData
-	34,  // 15: geminga.pulsar.v1.CommandAuthResponse.response:type_name -> geminga.pulsar.v1.AuthData
+	33,  // 12: geminga.pulsar.v1.CommandConnect.feature_flags:type_name -> geminga.pulsar.v1.FeatureFlags
+	33,  // 13: geminga.pulsar.v1.CommandConnected.feature_flags:type_name -> geminga.pulsar.v1.FeatureFlags
+	36,  // 14: geminga.pulsar.v1.CommandAuthChallenge.challenge:type_name -> geminga.pulsar.v1.AuthData
+	36,  // 15: geminga.pulsar.v1.CommandAuthResponse.response:type_name -> geminga.pulsar.v1.AuthData
 	8,   // 16: geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse.response:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse.LookupType
 	1,   // 17: geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	17,  // 18: geminga.pulsar.v1.CommandLookupTopic.properties:type_name -> geminga.pulsar.v1.KeyValue
+	19,  // 18: geminga.pulsar.v1.CommandLookupTopic.properties:type_name -> geminga.pulsar.v1.KeyValue
 	9,   // 19: geminga.pulsar.v1.CommandLookupTopicResponse.response:type_name -> geminga.pulsar.v1.CommandLookupTopicResponse.LookupType
 	1,   // 20: geminga.pulsar.v1.CommandLookupTopicResponse.error:type_name -> geminga.pulsar.v1.ServerError
 	10,  // 21: geminga.pulsar.v1.CommandGetTopicsOfNamespace.mode:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespace.Mode
-	17,  // 22: geminga.pulsar.v1.CommandProducer.metadata:type_name -> geminga.pulsar.v1.KeyValue
-	30,  // 23: geminga.pulsar.v1.CommandProducer.schema:type_name -> geminga.pulsar.v1.Schema
+	19,  // 22: geminga.pulsar.v1.CommandProducer.metadata:type_name -> geminga.pulsar.v1.KeyValue
+	32,  // 23: geminga.pulsar.v1.CommandProducer.schema:type_name -> geminga.pulsar.v1.Schema
 	4,   // 24: geminga.pulsar.v1.CommandProducer.producer_access_mode:type_name -> geminga.pulsar.v1.ProducerAccessMode
-	28,  // 25: geminga.pulsar.v1.CommandSend.message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	28,  // 26: geminga.pulsar.v1.CommandSendReceipt.message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	30,  // 25: geminga.pulsar.v1.CommandSend.message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	30,  // 26: geminga.pulsar.v1.CommandSendReceipt.message_id:type_name -> geminga.pulsar.v1.MessageIdData
 	1,   // 27: geminga.pulsar.v1.CommandSendError.error:type_name -> geminga.pulsar.v1.ServerError
 	5,   // 28: geminga.pulsar.v1.KeySharedMeta.keySharedMode:type_name -> geminga.pulsar.v1.KeySharedMode
-	29,  // 29: geminga.pulsar.v1.KeySharedMeta.hashRanges:type_name -> geminga.pulsar.v1.IntRange
+	31,  // 29: geminga.pulsar.v1.KeySharedMeta.hashRanges:type_name -> geminga.pulsar.v1.IntRange
 	11,  // 30: geminga.pulsar.v1.CommandSubscribe.subType:type_name -> geminga.pulsar.v1.CommandSubscribe.SubType
-	28,  // 31: geminga.pulsar.v1.CommandSubscribe.start_message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	17,  // 32: geminga.pulsar.v1.CommandSubscribe.metadata:type_name -> geminga.pulsar.v1.KeyValue
-	30,  // 33: geminga.pulsar.v1.CommandSubscribe.schema:type_name -> geminga.pulsar.v1.Schema
+	30,  // 31: geminga.pulsar.v1.CommandSubscribe.start_message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	19,  // 32: geminga.pulsar.v1.CommandSubscribe.metadata:type_name -> geminga.pulsar.v1.KeyValue
+	32,  // 33: geminga.pulsar.v1.CommandSubscribe.schema:type_name -> geminga.pulsar.v1.Schema
 	12,  // 34: geminga.pulsar.v1.CommandSubscribe.initialPosition:type_name -> geminga.pulsar.v1.CommandSubscribe.InitialPosition
-	55,  // 35: geminga.pulsar.v1.CommandSubscribe.keySharedMeta:type_name -> geminga.pulsar.v1.KeySharedMeta
-	17,  // 36: geminga.pulsar.v1.CommandSubscribe.subscription_properties:type_name -> geminga.pulsar.v1.KeyValue
-	28,  // 37: geminga.pulsar.v1.CommandMessage.message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	57,  // 35: geminga.pulsar.v1.CommandSubscribe.keySharedMeta:type_name -> geminga.pulsar.v1.KeySharedMeta
+	19,  // 36: geminga.pulsar.v1.CommandSubscribe.subscription_properties:type_name -> geminga.pulsar.v1.KeyValue
+	30,  // 37: geminga.pulsar.v1.CommandMessage.message_id:type_name -> geminga.pulsar.v1.MessageIdData
 	13,  // 38: geminga.pulsar.v1.CommandAck.ack_type:type_name -> geminga.pulsar.v1.CommandAck.AckType
-	28,  // 39: geminga.pulsar.v1.CommandAck.message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	30,  // 39: geminga.pulsar.v1.CommandAck.message_id:type_name -> geminga.pulsar.v1.MessageIdData
 	14,  // 40: geminga.pulsar.v1.CommandAck.validation_error:type_name -> geminga.pulsar.v1.CommandAck.ValidationError
-	18,  // 41: geminga.pulsar.v1.CommandAck.properties:type_name -> geminga.pulsar.v1.KeyLongValue
+	20,  // 41: geminga.pulsar.v1.CommandAck.properties:type_name -> geminga.pulsar.v1.KeyLongValue
 	1,   // 42: geminga.pulsar.v1.CommandAckResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	28,  // 43: geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages.message_ids:type_name -> geminga.pulsar.v1.MessageIdData
-	28,  // 44: geminga.pulsar.v1.CommandSeek.message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	28,  // 45: geminga.pulsar.v1.CommandGetLastMessageIdResponse.last_message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	28,  // 46: geminga.pulsar.v1.CommandGetLastMessageIdResponse.consumer_mark_delete_position:type_name -> geminga.pulsar.v1.MessageIdData
+	30,  // 43: geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages.message_ids:type_name -> geminga.pulsar.v1.MessageIdData
+	30,  // 44: geminga.pulsar.v1.CommandSeek.message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	30,  // 45: geminga.pulsar.v1.CommandGetLastMessageIdResponse.last_message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	30,  // 46: geminga.pulsar.v1.CommandGetLastMessageIdResponse.consumer_mark_delete_position:type_name -> geminga.pulsar.v1.MessageIdData
 	1,   // 47: geminga.pulsar.v1.CommandConsumerStatsResponse.error_code:type_name -> geminga.pulsar.v1.ServerError
 	15,  // 48: geminga.pulsar.v1.CommandTopicMigrated.resource_type:type_name -> geminga.pulsar.v1.CommandTopicMigrated.ResourceType
-	30,  // 49: geminga.pulsar.v1.CommandSuccess.schema:type_name -> geminga.pulsar.v1.Schema
+	32,  // 49: geminga.pulsar.v1.CommandSuccess.schema:type_name -> geminga.pulsar.v1.Schema
 	1,   // 50: geminga.pulsar.v1.CommandError.error:type_name -> geminga.pulsar.v1.ServerError
 	1,   // 51: geminga.pulsar.v1.CommandGetSchemaResponse.error_code:type_name -> geminga.pulsar.v1.ServerError
-	30,  // 52: geminga.pulsar.v1.CommandGetSchemaResponse.schema:type_name -> geminga.pulsar.v1.Schema
-	30,  // 53: geminga.pulsar.v1.CommandGetOrCreateSchema.schema:type_name -> geminga.pulsar.v1.Schema
+	32,  // 52: geminga.pulsar.v1.CommandGetSchemaResponse.schema:type_name -> geminga.pulsar.v1.Schema
+	32,  // 53: geminga.pulsar.v1.CommandGetOrCreateSchema.schema:type_name -> geminga.pulsar.v1.Schema
 	1,   // 54: geminga.pulsar.v1.CommandGetOrCreateSchemaResponse.error_code:type_name -> geminga.pulsar.v1.ServerError
 	1,   // 55: geminga.pulsar.v1.CommandTcClientConnectResponse.error:type_name -> geminga.pulsar.v1.ServerError
 	1,   // 56: geminga.pulsar.v1.CommandNewTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
 	1,   // 57: geminga.pulsar.v1.CommandAddPartitionToTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	78,  // 58: geminga.pulsar.v1.CommandAddSubscriptionToTxn.subscription:type_name -> geminga.pulsar.v1.Subscription
+	80,  // 58: geminga.pulsar.v1.CommandAddSubscriptionToTxn.subscription:type_name -> geminga.pulsar.v1.Subscription
 	1,   // 59: geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
 	6,   // 60: geminga.pulsar.v1.CommandEndTxn.txn_action:type_name -> geminga.pulsar.v1.TxnAction
 	1,   // 61: geminga.pulsar.v1.CommandEndTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
 	6,   // 62: geminga.pulsar.v1.CommandEndTxnOnPartition.txn_action:type_name -> geminga.pulsar.v1.TxnAction
 	1,   // 63: geminga.pulsar.v1.CommandEndTxnOnPartitionResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	78,  // 64: geminga.pulsar.v1.CommandEndTxnOnSubscription.subscription:type_name -> geminga.pulsar.v1.Subscription
+	80,  // 64: geminga.pulsar.v1.CommandEndTxnOnSubscription.subscription:type_name -> geminga.pulsar.v1.Subscription
 	6,   // 65: geminga.pulsar.v1.CommandEndTxnOnSubscription.txn_action:type_name -> geminga.pulsar.v1.TxnAction
 	1,   // 66: geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	16,  // 67: geminga.pulsar.v1.BaseCommand.type:type_name -> geminga.pulsar.v1.BaseCommand.Type
-	32,  // 68: geminga.pulsar.v1.BaseCommand.connect:type_name -> geminga.pulsar.v1.CommandConnect
-	33,  // 69: geminga.pulsar.v1.BaseCommand.connected:type_name -> geminga.pulsar.v1.CommandConnected
-	56,  // 70: geminga.pulsar.v1.BaseCommand.subscribe:type_name -> geminga.pulsar.v1.CommandSubscribe
-	49,  // 71: geminga.pulsar.v1.BaseCommand.producer:type_name -> geminga.pulsar.v1.CommandProducer
-	51,  // 72: geminga.pulsar.v1.BaseCommand.send:type_name -> geminga.pulsar.v1.CommandSend
-	52,  // 73: geminga.pulsar.v1.BaseCommand.send_receipt:type_name -> geminga.pulsar.v1.CommandSendReceipt
-	53,  // 74: geminga.pulsar.v1.BaseCommand.send_error:type_name -> geminga.pulsar.v1.CommandSendError
-	58,  // 75: geminga.pulsar.v1.BaseCommand.message:type_name -> geminga.pulsar.v1.CommandMessage
-	59,  // 76: geminga.pulsar.v1.BaseCommand.ack:type_name -> geminga.pulsar.v1.CommandAck
-	57,  // 77: geminga.pulsar.v1.BaseCommand.flow:type_name -> geminga.pulsar.v1.CommandFlow
-	63,  // 78: geminga.pulsar.v1.BaseCommand.unsubscribe:type_name -> geminga.pulsar.v1.CommandUnsubscribe
-	72,  // 79: geminga.pulsar.v1.BaseCommand.success:type_name -> geminga.pulsar.v1.CommandSuccess
-	73,  // 80: geminga.pulsar.v1.BaseCommand.error:type_name -> geminga.pulsar.v1.CommandError
-	54,  // 81: geminga.pulsar.v1.BaseCommand.close_producer:type_name -> geminga.pulsar.v1.CommandCloseProducer
-	70,  // 82: geminga.pulsar.v1.BaseCommand.close_consumer:type_name -> geminga.pulsar.v1.CommandCloseConsumer
-	50,  // 83: geminga.pulsar.v1.BaseCommand.producer_success:type_name -> geminga.pulsar.v1.CommandProducerSuccess
-	37,  // 84: geminga.pulsar.v1.BaseCommand.ping:type_name -> geminga.pulsar.v1.CommandPing
-	38,  // 85: geminga.pulsar.v1.BaseCommand.pong:type_name -> geminga.pulsar.v1.CommandPong
-	61,  // 86: geminga.pulsar.v1.BaseCommand.redeliverUnacknowledgedMessages:type_name -> geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages
-	39,  // 87: geminga.pulsar.v1.BaseCommand.partitionMetadata:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadata
-	40,  // 88: geminga.pulsar.v1.BaseCommand.partitionMetadataResponse:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse
-	41,  // 89: geminga.pulsar.v1.BaseCommand.lookupTopic:type_name -> geminga.pulsar.v1.CommandLookupTopic
-	42,  // 90: geminga.pulsar.v1.BaseCommand.lookupTopicResponse:type_name -> geminga.pulsar.v1.CommandLookupTopicResponse
-	67,  // 91: geminga.pulsar.v1.BaseCommand.consumerStats:type_name -> geminga.pulsar.v1.CommandConsumerStats
-	68,  // 92: geminga.pulsar.v1.BaseCommand.consumerStatsResponse:type_name -> geminga.pulsar.v1.CommandConsumerStatsResponse
-	69,  // 93: geminga.pulsar.v1.BaseCommand.reachedEndOfTopic:type_name -> geminga.pulsar.v1.CommandReachedEndOfTopic
-	64,  // 94: geminga.pulsar.v1.BaseCommand.seek:type_name -> geminga.pulsar.v1.CommandSeek
-	65,  // 95: geminga.pulsar.v1.BaseCommand.getLastMessageId:type_name -> geminga.pulsar.v1.CommandGetLastMessageId
-	66,  // 96: geminga.pulsar.v1.BaseCommand.getLastMessageIdResponse:type_name -> geminga.pulsar.v1.CommandGetLastMessageIdResponse
-	62,  // 97: geminga.pulsar.v1.BaseCommand.active_consumer_change:type_name -> geminga.pulsar.v1.CommandActiveConsumerChange
-	43,  // 98: geminga.pulsar.v1.BaseCommand.getTopicsOfNamespace:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespace
-	44,  // 99: geminga.pulsar.v1.BaseCommand.getTopicsOfNamespaceResponse:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespaceResponse
-	74,  // 100: geminga.pulsar.v1.BaseCommand.getSchema:type_name -> geminga.pulsar.v1.CommandGetSchema
-	75,  // 101: geminga.pulsar.v1.BaseCommand.getSchemaResponse:type_name -> geminga.pulsar.v1.CommandGetSchemaResponse
-	35,  // 102: geminga.pulsar.v1.BaseCommand.authChallenge:type_name -> geminga.pulsar.v1.CommandAuthChallenge
-	36,  // 103: geminga.pulsar.v1.BaseCommand.authResponse:type_name -> geminga.pulsar.v1.CommandAuthResponse
-	60,  // 104: geminga.pulsar.v1.BaseCommand.ackResponse:type_name -> geminga.pulsar.v1.CommandAckResponse
-	76,  // 105: geminga.pulsar.v1.BaseCommand.getOrCreateSchema:type_name -> geminga.pulsar.v1.CommandGetOrCreateSchema
-	77,  // 106: geminga.pulsar.v1.BaseCommand.getOrCreateSchemaResponse:type_name -> geminga.pulsar.v1.CommandGetOrCreateSchemaResponse
-	81,  // 107: geminga.pulsar.v1.BaseCommand.newTxn:type_name -> geminga.pulsar.v1.CommandNewTxn
-	82,  // 108: geminga.pulsar.v1.BaseCommand.newTxnResponse:type_name -> geminga.pulsar.v1.CommandNewTxnResponse
-	83,  // 109: geminga.pulsar.v1.BaseCommand.addPartitionToTxn:type_name -> geminga.pulsar.v1.CommandAddPartitionToTxn
-	84,  // 110: geminga.pulsar.v1.BaseCommand.addPartitionToTxnResponse:type_name -> geminga.pulsar.v1.CommandAddPartitionToTxnResponse
-	85,  // 111: geminga.pulsar.v1.BaseCommand.addSubscriptionToTxn:type_name -> geminga.pulsar.v1.CommandAddSubscriptionToTxn
-	86,  // 112: geminga.pulsar.v1.BaseCommand.addSubscriptionToTxnResponse:type_name -> geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse
-	87,  // 113: geminga.pulsar.v1.BaseCommand.endTxn:type_name -> geminga.pulsar.v1.CommandEndTxn
-	88,  // 114: geminga.pulsar.v1.BaseCommand.endTxnResponse:type_name -> geminga.pulsar.v1.CommandEndTxnResponse
-	89,  // 115: geminga.pulsar.v1.BaseCommand.endTxnOnPartition:type_name -> geminga.pulsar.v1.CommandEndTxnOnPartition
-	90,  // 116: geminga.pulsar.v1.BaseCommand.endTxnOnPartitionResponse:type_name -> geminga.pulsar.v1.CommandEndTxnOnPartitionResponse
-	91,  // 117: geminga.pulsar.v1.BaseCommand.endTxnOnSubscription:type_name -> geminga.pulsar.v1.CommandEndTxnOnSubscription
-	92,  // 118: geminga.pulsar.v1.BaseCommand.endTxnOnSubscriptionResponse:type_name -> geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse
-	79,  // 119: geminga.pulsar.v1.BaseCommand.tcClientConnectRequest:type_name -> geminga.pulsar.v1.CommandTcClientConnectRequest
-	80,  // 120: geminga.pulsar.v1.BaseCommand.tcClientConnectResponse:type_name -> geminga.pulsar.v1.CommandTcClientConnectResponse
-	45,  // 121: geminga.pulsar.v1.BaseCommand.watchTopicList:type_name -> geminga.pulsar.v1.CommandWatchTopicList
-	46,  // 122: geminga.pulsar.v1.BaseCommand.watchTopicListSuccess:type_name -> geminga.pulsar.v1.CommandWatchTopicListSuccess
-	47,  // 123: geminga.pulsar.v1.BaseCommand.watchTopicUpdate:type_name -> geminga.pulsar.v1.CommandWatchTopicUpdate
-	48,  // 124: geminga.pulsar.v1.BaseCommand.watchTopicListClose:type_name -> geminga.pulsar.v1.CommandWatchTopicListClose
-	71,  // 125: geminga.pulsar.v1.BaseCommand.topicMigrated:type_name -> geminga.pulsar.v1.CommandTopicMigrated
-	126, // [126:126] is the sub-list for method output_type
-	126, // [126:126] is the sub-list for method input_type
-	126, // [126:126] is the sub-list for extension type_name
-	126, // [126:126] is the sub-list for extension extendee
-	0,   // [0:126] is the sub-list for field type_name
+	16,  // 67: geminga.pulsar.v1.ScalableSegment.state:type_name -> geminga.pulsar.v1.ScalableSegment.State
+	95,  // 68: geminga.pulsar.v1.ScalableGraph.segments:type_name -> geminga.pulsar.v1.ScalableSegment
+	96,  // 69: geminga.pulsar.v1.CommandScalableTopicUpdate.graph:type_name -> geminga.pulsar.v1.ScalableGraph
+	1,   // 70: geminga.pulsar.v1.CommandScalableTopicUpdate.error:type_name -> geminga.pulsar.v1.ServerError
+	17,  // 71: geminga.pulsar.v1.CommandScalableTopicSubscribe.consumer_type:type_name -> geminga.pulsar.v1.CommandScalableTopicSubscribe.ConsumerType
+	31,  // 72: geminga.pulsar.v1.ScalableAssignedSegment.bucket_ranges:type_name -> geminga.pulsar.v1.IntRange
+	101, // 73: geminga.pulsar.v1.ScalableAssignment.segments:type_name -> geminga.pulsar.v1.ScalableAssignedSegment
+	1,   // 74: geminga.pulsar.v1.CommandScalableTopicSubscribeResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	102, // 75: geminga.pulsar.v1.CommandScalableTopicSubscribeResponse.assignment:type_name -> geminga.pulsar.v1.ScalableAssignment
+	102, // 76: geminga.pulsar.v1.CommandScalableTopicAssignmentUpdate.assignment:type_name -> geminga.pulsar.v1.ScalableAssignment
+	19,  // 77: geminga.pulsar.v1.CommandWatchScalableTopics.property_filters:type_name -> geminga.pulsar.v1.KeyValue
+	113, // 78: geminga.pulsar.v1.CommandWatchScalableTopicsUpdate.snapshot:type_name -> geminga.pulsar.v1.CommandWatchScalableTopicsUpdate.Snapshot
+	114, // 79: geminga.pulsar.v1.CommandWatchScalableTopicsUpdate.diff:type_name -> geminga.pulsar.v1.CommandWatchScalableTopicsUpdate.Diff
+	1,   // 80: geminga.pulsar.v1.CommandWatchScalableTopicsUpdate.error:type_name -> geminga.pulsar.v1.ServerError
+	116, // 81: geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate.snapshot:type_name -> geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate.Snapshot
+	1,   // 82: geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate.error:type_name -> geminga.pulsar.v1.ServerError
+	18,  // 83: geminga.pulsar.v1.BaseCommand.type:type_name -> geminga.pulsar.v1.BaseCommand.Type
+	34,  // 84: geminga.pulsar.v1.BaseCommand.connect:type_name -> geminga.pulsar.v1.CommandConnect
+	35,  // 85: geminga.pulsar.v1.BaseCommand.connected:type_name -> geminga.pulsar.v1.CommandConnected
+	58,  // 86: geminga.pulsar.v1.BaseCommand.subscribe:type_name -> geminga.pulsar.v1.CommandSubscribe
+	51,  // 87: geminga.pulsar.v1.BaseCommand.producer:type_name -> geminga.pulsar.v1.CommandProducer
+	53,  // 88: geminga.pulsar.v1.BaseCommand.send:type_name -> geminga.pulsar.v1.CommandSend
+	54,  // 89: geminga.pulsar.v1.BaseCommand.send_receipt:type_name -> geminga.pulsar.v1.CommandSendReceipt
+	55,  // 90: geminga.pulsar.v1.BaseCommand.send_error:type_name -> geminga.pulsar.v1.CommandSendError
+	60,  // 91: geminga.pulsar.v1.BaseCommand.message:type_name -> geminga.pulsar.v1.CommandMessage
+	61,  // 92: geminga.pulsar.v1.BaseCommand.ack:type_name -> geminga.pulsar.v1.CommandAck
+	59,  // 93: geminga.pulsar.v1.BaseCommand.flow:type_name -> geminga.pulsar.v1.CommandFlow
+	65,  // 94: geminga.pulsar.v1.BaseCommand.unsubscribe:type_name -> geminga.pulsar.v1.CommandUnsubscribe
+	74,  // 95: geminga.pulsar.v1.BaseCommand.success:type_name -> geminga.pulsar.v1.CommandSuccess
+	75,  // 96: geminga.pulsar.v1.BaseCommand.error:type_name -> geminga.pulsar.v1.CommandError
+	56,  // 97: geminga.pulsar.v1.BaseCommand.close_producer:type_name -> geminga.pulsar.v1.CommandCloseProducer
+	72,  // 98: geminga.pulsar.v1.BaseCommand.close_consumer:type_name -> geminga.pulsar.v1.CommandCloseConsumer
+	52,  // 99: geminga.pulsar.v1.BaseCommand.producer_success:type_name -> geminga.pulsar.v1.CommandProducerSuccess
+	39,  // 100: geminga.pulsar.v1.BaseCommand.ping:type_name -> geminga.pulsar.v1.CommandPing
+	40,  // 101: geminga.pulsar.v1.BaseCommand.pong:type_name -> geminga.pulsar.v1.CommandPong
+	63,  // 102: geminga.pulsar.v1.BaseCommand.redeliverUnacknowledgedMessages:type_name -> geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages
+	41,  // 103: geminga.pulsar.v1.BaseCommand.partitionMetadata:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadata
+	42,  // 104: geminga.pulsar.v1.BaseCommand.partitionMetadataResponse:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse
+	43,  // 105: geminga.pulsar.v1.BaseCommand.lookupTopic:type_name -> geminga.pulsar.v1.CommandLookupTopic
+	44,  // 106: geminga.pulsar.v1.BaseCommand.lookupTopicResponse:type_name -> geminga.pulsar.v1.CommandLookupTopicResponse
+	69,  // 107: geminga.pulsar.v1.BaseCommand.consumerStats:type_name -> geminga.pulsar.v1.CommandConsumerStats
+	70,  // 108: geminga.pulsar.v1.BaseCommand.consumerStatsResponse:type_name -> geminga.pulsar.v1.CommandConsumerStatsResponse
+	71,  // 109: geminga.pulsar.v1.BaseCommand.reachedEndOfTopic:type_name -> geminga.pulsar.v1.CommandReachedEndOfTopic
+	66,  // 110: geminga.pulsar.v1.BaseCommand.seek:type_name -> geminga.pulsar.v1.CommandSeek
+	67,  // 111: geminga.pulsar.v1.BaseCommand.getLastMessageId:type_name -> geminga.pulsar.v1.CommandGetLastMessageId
+	68,  // 112: geminga.pulsar.v1.BaseCommand.getLastMessageIdResponse:type_name -> geminga.pulsar.v1.CommandGetLastMessageIdResponse
+	64,  // 113: geminga.pulsar.v1.BaseCommand.active_consumer_change:type_name -> geminga.pulsar.v1.CommandActiveConsumerChange
+	45,  // 114: geminga.pulsar.v1.BaseCommand.getTopicsOfNamespace:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespace
+	46,  // 115: geminga.pulsar.v1.BaseCommand.getTopicsOfNamespaceResponse:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespaceResponse
+	76,  // 116: geminga.pulsar.v1.BaseCommand.getSchema:type_name -> geminga.pulsar.v1.CommandGetSchema
+	77,  // 117: geminga.pulsar.v1.BaseCommand.getSchemaResponse:type_name -> geminga.pulsar.v1.CommandGetSchemaResponse
+	37,  // 118: geminga.pulsar.v1.BaseCommand.authChallenge:type_name -> geminga.pulsar.v1.CommandAuthChallenge
+	38,  // 119: geminga.pulsar.v1.BaseCommand.authResponse:type_name -> geminga.pulsar.v1.CommandAuthResponse
+	62,  // 120: geminga.pulsar.v1.BaseCommand.ackResponse:type_name -> geminga.pulsar.v1.CommandAckResponse
+	78,  // 121: geminga.pulsar.v1.BaseCommand.getOrCreateSchema:type_name -> geminga.pulsar.v1.CommandGetOrCreateSchema
+	79,  // 122: geminga.pulsar.v1.BaseCommand.getOrCreateSchemaResponse:type_name -> geminga.pulsar.v1.CommandGetOrCreateSchemaResponse
+	83,  // 123: geminga.pulsar.v1.BaseCommand.newTxn:type_name -> geminga.pulsar.v1.CommandNewTxn
+	84,  // 124: geminga.pulsar.v1.BaseCommand.newTxnResponse:type_name -> geminga.pulsar.v1.CommandNewTxnResponse
+	85,  // 125: geminga.pulsar.v1.BaseCommand.addPartitionToTxn:type_name -> geminga.pulsar.v1.CommandAddPartitionToTxn
+	86,  // 126: geminga.pulsar.v1.BaseCommand.addPartitionToTxnResponse:type_name -> geminga.pulsar.v1.CommandAddPartitionToTxnResponse
+	87,  // 127: geminga.pulsar.v1.BaseCommand.addSubscriptionToTxn:type_name -> geminga.pulsar.v1.CommandAddSubscriptionToTxn
+	88,  // 128: geminga.pulsar.v1.BaseCommand.addSubscriptionToTxnResponse:type_name -> geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse
+	89,  // 129: geminga.pulsar.v1.BaseCommand.endTxn:type_name -> geminga.pulsar.v1.CommandEndTxn
+	90,  // 130: geminga.pulsar.v1.BaseCommand.endTxnResponse:type_name -> geminga.pulsar.v1.CommandEndTxnResponse
+	91,  // 131: geminga.pulsar.v1.BaseCommand.endTxnOnPartition:type_name -> geminga.pulsar.v1.CommandEndTxnOnPartition
+	92,  // 132: geminga.pulsar.v1.BaseCommand.endTxnOnPartitionResponse:type_name -> geminga.pulsar.v1.CommandEndTxnOnPartitionResponse
+	93,  // 133: geminga.pulsar.v1.BaseCommand.endTxnOnSubscription:type_name -> geminga.pulsar.v1.CommandEndTxnOnSubscription
+	94,  // 134: geminga.pulsar.v1.BaseCommand.endTxnOnSubscriptionResponse:type_name -> geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse
+	81,  // 135: geminga.pulsar.v1.BaseCommand.tcClientConnectRequest:type_name -> geminga.pulsar.v1.CommandTcClientConnectRequest
+	82,  // 136: geminga.pulsar.v1.BaseCommand.tcClientConnectResponse:type_name -> geminga.pulsar.v1.CommandTcClientConnectResponse
+	47,  // 137: geminga.pulsar.v1.BaseCommand.watchTopicList:type_name -> geminga.pulsar.v1.CommandWatchTopicList
+	48,  // 138: geminga.pulsar.v1.BaseCommand.watchTopicListSuccess:type_name -> geminga.pulsar.v1.CommandWatchTopicListSuccess
+	49,  // 139: geminga.pulsar.v1.BaseCommand.watchTopicUpdate:type_name -> geminga.pulsar.v1.CommandWatchTopicUpdate
+	50,  // 140: geminga.pulsar.v1.BaseCommand.watchTopicListClose:type_name -> geminga.pulsar.v1.CommandWatchTopicListClose
+	73,  // 141: geminga.pulsar.v1.BaseCommand.topicMigrated:type_name -> geminga.pulsar.v1.CommandTopicMigrated
+	97,  // 142: geminga.pulsar.v1.BaseCommand.scalableTopicLookup:type_name -> geminga.pulsar.v1.CommandScalableTopicLookup
+	98,  // 143: geminga.pulsar.v1.BaseCommand.scalableTopicUpdate:type_name -> geminga.pulsar.v1.CommandScalableTopicUpdate
+	99,  // 144: geminga.pulsar.v1.BaseCommand.scalableTopicClose:type_name -> geminga.pulsar.v1.CommandScalableTopicClose
+	100, // 145: geminga.pulsar.v1.BaseCommand.scalableTopicSubscribe:type_name -> geminga.pulsar.v1.CommandScalableTopicSubscribe
+	103, // 146: geminga.pulsar.v1.BaseCommand.scalableTopicSubscribeResponse:type_name -> geminga.pulsar.v1.CommandScalableTopicSubscribeResponse
+	104, // 147: geminga.pulsar.v1.BaseCommand.scalableTopicAssignmentUpdate:type_name -> geminga.pulsar.v1.CommandScalableTopicAssignmentUpdate
+	106, // 148: geminga.pulsar.v1.BaseCommand.watchScalableTopics:type_name -> geminga.pulsar.v1.CommandWatchScalableTopics
+	107, // 149: geminga.pulsar.v1.BaseCommand.watchScalableTopicsUpdate:type_name -> geminga.pulsar.v1.CommandWatchScalableTopicsUpdate
+	108, // 150: geminga.pulsar.v1.BaseCommand.watchScalableTopicsClose:type_name -> geminga.pulsar.v1.CommandWatchScalableTopicsClose
+	109, // 151: geminga.pulsar.v1.BaseCommand.watchTcAssignments:type_name -> geminga.pulsar.v1.CommandWatchTcAssignments
+	110, // 152: geminga.pulsar.v1.BaseCommand.watchTcAssignmentsUpdate:type_name -> geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate
+	111, // 153: geminga.pulsar.v1.BaseCommand.watchTcAssignmentsClose:type_name -> geminga.pulsar.v1.CommandWatchTcAssignmentsClose
+	105, // 154: geminga.pulsar.v1.BaseCommand.scalableTopicUnsubscribe:type_name -> geminga.pulsar.v1.CommandScalableTopicUnsubscribe
+	115, // 155: geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate.Snapshot.assignments:type_name -> geminga.pulsar.v1.CommandWatchTcAssignmentsUpdate.Assignment
+	156, // [156:156] is the sub-list for method output_type
+	156, // [156:156] is the sub-list for method input_type
+	156, // [156:156] is the sub-list for extension type_name
+	156, // [156:156] is the sub-list for extension extendee
+	0,   // [0:156] is the sub-list for field type_name
 }
 
 func init() { file_pulsar_proto_init() }
@@ -8958,8 +10797,8 @@ func file_pulsar_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pulsar_proto_rawDesc), len(file_pulsar_proto_rawDesc)),
-			NumEnums:      17,
-			NumMessages:   77,
+			NumEnums:      19,
+			NumMessages:   98,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

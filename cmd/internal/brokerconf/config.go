@@ -94,6 +94,7 @@ func (c *Config) register() *settings.Set {
 	c.policies.register(s)
 	c.registerCompaction(s)
 	c.registerTransactions(s)
+	c.registerScalable(s)
 	c.backlog.register(s, &c.Options.Topic)
 	c.registerSchemas(s)
 	c.registry.register(s)

@@ -80,6 +80,34 @@ func (s *Store) setFormat(ctx context.Context, format int) ([]metadata.Operation
 	return metadata.SetFormat(cluster, format), err
 }
 
+// lowerFormat lets older builds in again, unless denials or scalable topics are left.
+func (s *Store) lowerFormat(ctx context.Context, denials int) ([]metadata.Operation, error) {
+	if denials > 0 || !s.usable.Load() {
+		return nil, nil
+	}
+	if scalable, err := s.meta.List(ctx, metadata.ScalablePrefix); err != nil || len(scalable) > 0 {
+		return nil, err
+	}
+	return s.setFormat(ctx, metadata.FirstFormat)
+}
+
+// RaiseFormat adds to the creation of a scalable topic what locks older builds out. It also makes a change start over that was
+// about to let them in.
+func (s *Store) RaiseFormat(ctx context.Context, txn metadata.Txn) (metadata.Txn, error) {
+	cluster, err := s.meta.Get(ctx, metadata.ClusterKey)
+	raise := metadata.SetFormat(cluster, metadata.FormatWithDenials)
+	return txn.If(metadata.ClusterKey, cluster.Version).Then(raise...).Then(metadata.Add(counterKey, 1)), err
+}
+
+// LowerFormat is called when a scalable topic has been deleted.
+func (s *Store) LowerFormat(ctx context.Context) error {
+	return s.change(ctx, func() ([]metadata.Operation, error) {
+		var denials int
+		s.WithACLs(func(set *acl.Set) { denials = set.Denials() })
+		return s.lowerFormat(ctx, denials)
+	})
+}
+
 // CreateACLs stores none if one is invalid or they are too many. That a binding exists is no error.
 func (s *Store) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
 	for _, b := range bindings {
@@ -118,10 +146,7 @@ func (s *Store) DeleteACLs(ctx context.Context, bindings []acl.Binding) ([]acl.B
 				denials--
 			}
 		}
-		if denials > 0 || !s.usable.Load() {
-			return ops, nil
-		}
-		lower, err := s.setFormat(ctx, metadata.FirstFormat)
+		lower, err := s.lowerFormat(ctx, denials)
 		return append(ops, lower...), err
 	})
 	return slices.SortedFunc(maps.Keys(existed), acl.Compare), err

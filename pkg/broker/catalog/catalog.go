@@ -29,6 +29,7 @@ type Catalog struct {
 	Policies     *Policies
 	ForceDeleter *ForceDeleter
 	Watches      *TopicWatches
+	Scalable     *ScalableTopics
 
 	life       context.Context // the broker's
 	config     *liveConfig
@@ -55,8 +56,11 @@ func (c *Catalog) IsCreated(ctx context.Context, name naming.TopicName) (bool, e
 	return c.meta.Has(ctx, policiesKey(name))
 }
 
-// Exists is like IsCreated, but also true of a partition that has not been used yet.
+// Exists is like IsCreated, but also true of a partition or a segment that has not been used yet.
 func (c *Catalog) Exists(ctx context.Context, name naming.TopicName) (bool, error) {
+	if name.IsSegment() {
+		return c.Scalable.hasSegment(ctx, name)
+	}
 	if ok, err := c.IsCreated(ctx, name); ok || err != nil || name.Partition < 0 {
 		return ok, err
 	}
@@ -64,13 +68,18 @@ func (c *Catalog) Exists(ctx context.Context, name naming.TopicName) (bool, erro
 	return p.has(name.Partition), err
 }
 
-// CheckTopic returns ErrNoSuchTopic unless the topic exists or has partitions.
+// CheckTopic returns ErrNoSuchTopic unless the topic exists, has partitions, or is scalable.
 func (c *Catalog) CheckTopic(ctx context.Context, name naming.TopicName) error {
 	if ok, err := c.Exists(ctx, name); ok || err != nil {
 		return err
 	}
 	if n, err := c.Partitions(ctx, name); n > 0 || err != nil {
 		return err
+	}
+	if name.CheckScalable() == nil {
+		if scalable, err := c.meta.Has(ctx, scalableKey(name)); scalable || err != nil {
+			return err
+		}
 	}
 	return fmt.Errorf("%s: %w", name, ErrNoSuchTopic)
 }

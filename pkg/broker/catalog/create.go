@@ -62,11 +62,17 @@ const opsAtOnce = 16
 // create stores a new topic. named says that a user has asked for exactly this name.
 func (c *Catalog) create(ctx context.Context, r topicRecords, named bool) error {
 	key, whole := topic.Key(r.name), r.name.Partitioned()
+	if r.name.IsSegment() {
+		return PartError(r.name)
+	}
 	if err := r.checkOrphaned(); err != nil {
 		return err
 	}
 	guard, err := c.Namespaces.useNamespace(ctx, r.name.NamespaceName())
 	if err != nil {
+		return err
+	}
+	if guard, err = c.Scalable.whileNotScalable(ctx, guard, r.name); err != nil {
 		return err
 	}
 	if err := c.mayCreate(ctx, r, named); err != nil {
@@ -116,6 +122,9 @@ func (c *Catalog) mayCreate(ctx context.Context, r topicRecords, named bool) err
 
 // CreateIfMissing is called before a topic is opened.
 func (c *Catalog) CreateIfMissing(ctx context.Context, name naming.TopicName) (orphaned bool, err error) {
+	if name.IsSegment() {
+		return false, c.Scalable.prepareSegment(ctx, name)
+	}
 	if !name.IsPersistent() {
 		_, err := c.Namespaces.useNamespace(ctx, name.NamespaceName())
 		return false, cmp.Or(err, c.mayOpenNonPersistent(ctx, name))
@@ -133,8 +142,15 @@ func (c *Catalog) PartitionsForClient(ctx context.Context, name naming.TopicName
 	if err := c.Namespaces.checkNamespace(ctx, name.NamespaceName()); err != nil {
 		return 0, err
 	}
-	if !name.IsPersistent() {
+	switch {
+	case !name.IsPersistent():
 		return c.Partitions(ctx, name)
+	case name.IsSegment():
+		return 0, c.CheckTopic(ctx, name)
+	case c.Scalable.Covers(name):
+		if r, _, err := c.Scalable.read(ctx, name); r != nil || err != nil {
+			return 0, cmp.Or(err, checkLegacy(r, name))
+		}
 	}
 	auto, err := c.AutoCreation(ctx, name, create)
 	if err != nil {

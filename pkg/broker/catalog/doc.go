@@ -6,6 +6,7 @@
 //	Policies       reads and edits for administrators     policies.go, grants.go
 //	policyWatch    all policies in memory, for clients    policywatch.go, liveconfig.go
 //	Authorizer     what a role may do                     authorizer.go
+//	ScalableTopics the graphs of scalable topics          scalable*.go
 //	TopicWatches   tells of topics that come and go       topicwatch.go, topiclist.go
 //
 // Methods with a context block; any goroutine may call them.

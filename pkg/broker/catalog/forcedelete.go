@@ -73,6 +73,9 @@ func (f *ForceDeleter) ForceDeleteNamespace(
 }
 
 func (f *ForceDeleter) deleteTopics(ctx context.Context, ns naming.NamespaceName, remove func(naming.TopicName) error) error {
+	if err := f.deleteScalable(ctx, ns); err != nil {
+		return err
+	}
 	names, err := f.namespaces.PersistentTopics(ctx, ns)
 	if err == nil {
 		err = EachTopic(append(names, f.lists.NonPersistentTopics(ctx, ns)...), remove)
@@ -84,6 +87,16 @@ func (f *ForceDeleter) deleteTopics(ctx context.Context, ns naming.NamespaceName
 	return EachTopic(partitioned, func(name naming.TopicName) error {
 		return f.catalog.DeletePartitions(ctx, name, func(naming.TopicName) error { return nil }) // they are gone
 	})
+}
+
+func (f *ForceDeleter) deleteScalable(ctx context.Context, ns naming.NamespaceName) error {
+	names, err := f.catalog.Scalable.List(ctx, ns, nil)
+	return cmp.Or(err, jobs.Each(len(names), func(i int) error {
+		if err := f.config.opts.DeleteScalable(ctx, names[i]); !errors.Is(err, ErrNoSuchTopic) {
+			return err
+		}
+		return nil
+	}))
 }
 
 // EachTopic is Each for full names of topics. A topic that has gone meanwhile is no error.

@@ -48,10 +48,10 @@ func (c *Catalog) recordSubscriptions(ctx context.Context, whole naming.TopicNam
 }
 
 // BeforeDeletion records the subscriptions that a partition shares with its first sibling, so that it gets them back if it is
-// created again.
+// created again. It refuses a part of a scalable topic.
 func (c *Catalog) BeforeDeletion(ctx context.Context, name naming.TopicName) error {
-	if name.Partition < 0 {
-		return nil
+	if err := c.Scalable.CheckNotPart(ctx, name); err != nil || name.Partition < 0 {
+		return err
 	}
 	if p, err := c.partitioned(ctx, name.Partitioned()); err != nil || !p.has(name.Partition) || p.deleting() {
 		return err

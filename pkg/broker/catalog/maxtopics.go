@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,10 +46,11 @@ func (c *Catalog) withinTopicLimit(ctx context.Context, name naming.TopicName, m
 	}
 	if count.topics+more > most-recountWithin || time.Since(count.counted) > time.Second {
 		topics, err := c.Namespaces.PersistentTopics(ctx, ns)
-		if err != nil {
+		scalable, unlisted := c.Scalable.List(ctx, ns, nil)
+		if err := cmp.Or(err, unlisted); err != nil {
 			return err
 		}
-		count.topics, count.counted = len(topics), time.Now()
+		count.topics, count.counted = len(topics)+len(scalable), time.Now()
 	}
 	if count.topics+more > most {
 		return fmt.Errorf("%w: %s has %d, and maxTopicsPerNamespace is %d", ErrTooManyTopics, ns, count.topics, most)

@@ -102,10 +102,10 @@ func (n *Namespaces) existingNamespace(ctx context.Context, ns naming.NamespaceN
 	if err != nil || r.existsAs(ns) {
 		return r, err
 	}
-	switch topics, err := n.PersistentTopics(ctx, ns); {
+	switch has, err := n.hasStoredTopics(ctx, ns); {
 	case err != nil:
 		return r, err
-	case len(topics) > 0:
+	case has:
 		return n.ensureNamespace(ctx, ns)
 	}
 	if _, err = n.tenants.tenant(ctx, ns.Tenant); errors.Is(err, ErrNoTenant) {
@@ -258,15 +258,20 @@ func (n *Namespaces) NamespaceSubscriptions(ctx context.Context, ns naming.Names
 	if _, err := n.existingNamespace(ctx, ns); err != nil {
 		return nil, err
 	}
-	prefix, model := metadata.NamespaceCursorPrefix(ns.Tenant, ns.Local(), naming.Persistent), newTopicSet(ns).template
-	cursors, err := n.meta.List(ctx, prefix)
-	byTopic := map[string][]string{}
-	for _, cursor := range cursors {
-		name := model.WithLocal(nameBelow(prefix, cursor)).String()
-		subscription, _ := metadata.CursorName(cursor.Key)
-		byTopic[name] = append(byTopic[name], subscription)
+	byTopic, model := map[string][]string{}, newTopicSet(ns).template
+	for _, model.Domain = range []string{naming.Persistent, naming.Segment} {
+		prefix := metadata.NamespaceCursorPrefix(ns.Tenant, ns.Local(), model.Domain)
+		cursors, err := n.meta.List(ctx, prefix)
+		if err != nil {
+			return nil, err
+		}
+		for _, cursor := range cursors {
+			name := model.WithLocal(nameBelow(prefix, cursor)).String()
+			subscription, _ := metadata.CursorName(cursor.Key)
+			byTopic[name] = append(byTopic[name], subscription)
+		}
 	}
-	return byTopic, err
+	return byTopic, nil
 }
 
 // Bundles returns the bundles that a namespace has, or will have when it is first used.

@@ -37,10 +37,19 @@ func (n *Namespaces) checkEmpty(ctx context.Context, ns naming.NamespaceName) er
 	if topics, err := n.nonPersistentPartitioned(ctx, ns); err != nil || len(topics) > 0 {
 		return cmp.Or(err, ErrNamespaceNotEmpty)
 	}
-	if topics, err := n.PersistentTopics(ctx, ns); err != nil || len(topics) > 0 {
+	if has, err := n.hasStoredTopics(ctx, ns); err != nil || has {
 		return cmp.Or(err, ErrNamespaceNotEmpty)
 	}
 	return nil
+}
+
+// hasStoredTopics reports whether a namespace has persistent or scalable topics.
+func (n *Namespaces) hasStoredTopics(ctx context.Context, ns naming.NamespaceName) (bool, error) {
+	if topics, err := n.PersistentTopics(ctx, ns); err != nil || len(topics) > 0 {
+		return len(topics) > 0, err
+	}
+	scalable, err := scalableTopicsIn(ctx, n.meta, ns, nil)
+	return len(scalable) > 0, err
 }
 
 // deleteMarked deletes a namespace in which no topic can be created any more.
@@ -89,7 +98,7 @@ func (n *Namespaces) deleteLeftPolicies(ctx context.Context, ns naming.Namespace
 	if r.fields[fieldDeleted] == nil {
 		return nil
 	}
-	if topics, err := n.PersistentTopics(ctx, ns); err != nil || len(topics) > 0 {
+	if has, err := n.hasStoredTopics(ctx, ns); err != nil || has {
 		return err
 	}
 	delete(r.fields, fieldPolicies)

@@ -42,6 +42,8 @@ type Options struct {
 	OwnCluster func() Cluster
 	// CheckOffload refuses an offload policy that could not act. It may be nil.
 	CheckOffload func(policy.Offload) error
+	// DeleteScalable deletes a scalable topic by force.
+	DeleteScalable func(context.Context, naming.TopicName) error
 }
 
 // New builds each part from those before it.
@@ -62,6 +64,7 @@ func New(o Options, meta *metastore.Store, life *lifecycle.State) *Catalog {
 	c.Policies = &Policies{meta, config, policies, c.Namespaces, c}
 	c.ForceDeleter = &ForceDeleter{life.Context, config, c.Tenants, c.Namespaces, c.Lists, c}
 	c.Watches = newTopicWatches(life.Context, meta.Watch)
+	c.Scalable = &ScalableTopics{newScalableWatch(life.Context, meta.Watch), meta, c}
 	return c
 }
 
@@ -73,6 +76,7 @@ func (c *Catalog) Follow(changed func(keys []string)) {
 	for _, prefix := range []string{metadata.TenantsPrefix, metadata.NamespacesPrefix, metadata.TopicPoliciesPrefix} {
 		c.policies.follow(c.life, prefix, changed)
 	}
+	c.Scalable.follow(changed)
 }
 
 // Reconfigure puts the dynamic options in force.
@@ -104,7 +108,7 @@ func (c *Catalog) EffectivePolicies(ctx context.Context, name naming.TopicName) 
 }
 
 // KnowsAllPolicies reports that the watches have delivered all records.
-func (c *Catalog) KnowsAllPolicies() bool { return c.policies.complete() }
+func (c *Catalog) KnowsAllPolicies() bool { return c.policies.complete() && c.Scalable.complete() }
 
 func (o *Options) checkOffload(p policy.Offload) error {
 	if o.CheckOffload == nil || p == nil {

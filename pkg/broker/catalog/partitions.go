@@ -95,8 +95,14 @@ func (c *Catalog) editPartitioned(
 		if err := edit(&p); err != nil || reflect.DeepEqual(p, before) {
 			return err
 		}
+		var guard metadata.Txn
+		if name.IsPersistent() {
+			if guard, err = c.Scalable.whileNotScalable(ctx, guard, name); err != nil {
+				return err
+			}
+		}
 		return c.withinTopicLimit(ctx, name, int(p.Partitions-before.Partitions), func() error {
-			return c.putPartitioned(ctx, metadata.Txn{}, name, &p)
+			return c.putPartitioned(ctx, guard, name, &p)
 		})
 	})
 	return p, err
@@ -127,6 +133,8 @@ func (c *Catalog) CreatePartitions(ctx context.Context, name naming.TopicName, p
 	switch {
 	case !name.IsPersistent() && c.isLoaded(name):
 		return ErrTopicExists
+	case name.IsSegment():
+		return PartError(name)
 	case name.Partition >= 0:
 		return fmt.Errorf("%w: %s is a partition", naming.ErrBadTopicName, name)
 	}
@@ -148,6 +156,9 @@ func (c *Catalog) createPartitions(
 		return cmp.Or(err, ErrTopicExists)
 	}
 	guard, err := c.Namespaces.useNamespace(ctx, name.NamespaceName())
+	if err == nil && name.IsPersistent() {
+		guard, err = c.Scalable.whileNotScalable(ctx, guard, name)
+	}
 	if err == nil && name.IsPersistent() {
 		err = c.revokeLeftGrants(ctx, name)
 	}

@@ -40,9 +40,10 @@ func namespaceKey(ns naming.NamespaceName) string {
 	return metadata.NamespaceKey(ns.Tenant, ns.Local())
 }
 
-// policiesKey is the same for all partitions of a topic.
+// policiesKey is the same for all partitions or segments of a topic.
 func policiesKey(n naming.TopicName) string {
-	return metadata.TopicPoliciesKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Partitioned().Local)
+	n = n.Partitioned()
+	return metadata.TopicPoliciesKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
 }
 
 // PoliciesOfTopic returns what a topic sets, and what is in force for it.
@@ -70,6 +71,9 @@ func (ps *Policies) PoliciesOfBroker() policy.Policies {
 
 // EditTopicPolicies changes the policies of a topic, for all its partitions. edit may be called more than once.
 func (ps *Policies) EditTopicPolicies(ctx context.Context, name naming.TopicName, edit func(*policy.Policies)) error {
+	if name.IsSegment() {
+		return fmt.Errorf("%w: %s is a segment, which has the policies of its topic", naming.ErrBadTopicName, name)
+	}
 	if name.Partition >= 0 {
 		return fmt.Errorf("%w: %s is a partition, which has the policies of its topic", naming.ErrBadTopicName, name)
 	}
@@ -77,7 +81,7 @@ func (ps *Policies) EditTopicPolicies(ctx context.Context, name naming.TopicName
 	if err != nil {
 		return err
 	}
-	level := policyLevel{name.Tenant, policiesKey(name), namespace}
+	level := policyLevel{name.NamespaceName(), &name, policiesKey(name), namespace}
 	return ps.editPolicies(ctx, level, policy.KeepingKafkaTopic(policy.NotingRetention(edit)),
 		func(ctx context.Context) (metadata.Txn, error) {
 			return ps.whileExists(ctx, name)
@@ -104,6 +108,9 @@ func (ps *Policies) whileExists(ctx context.Context, name naming.TopicName) (met
 	if name.Partition < 0 {
 		keys = append(keys, policiesKey(name))
 	}
+	if name.IsPersistent() && name.Partition < 0 {
+		keys = append(keys, scalableKey(name))
+	}
 	for _, key := range keys {
 		if item, err := ps.meta.Get(ctx, key); err != nil || item.Version != 0 {
 			return metadata.Txn{}.If(key, item.Version), err
@@ -118,7 +125,7 @@ func (ps *Policies) whileExists(ctx context.Context, name naming.TopicName) (met
 
 // EditNamespacePolicies is EditTopicPolicies for a namespace.
 func (ps *Policies) EditNamespacePolicies(ctx context.Context, ns naming.NamespaceName, edit func(*policy.Policies)) error {
-	return ps.editPolicies(ctx, policyLevel{tenant: ns.Tenant, key: namespaceKey(ns)}, edit,
+	return ps.editPolicies(ctx, policyLevel{namespace: ns, key: namespaceKey(ns)}, edit,
 		func(ctx context.Context) (metadata.Txn, error) {
 			r, err := ps.namespaces.existingNamespace(ctx, ns)
 			return metadata.Txn{}.If(namespaceKey(ns), r.version), err
@@ -127,15 +134,17 @@ func (ps *Policies) EditNamespacePolicies(ctx context.Context, ns naming.Namespa
 
 // policyLevel is the record of a namespace's or a topic's policies.
 type policyLevel struct {
-	tenant, key string
-	below       policy.Policies // what it inherits
+	namespace naming.NamespaceName
+	topic     *naming.TopicName // nil for a namespace
+	key       string
+	below     policy.Policies // what it inherits
 }
 
 // editPolicies stores the change under the condition that exists returns.
 func (ps *Policies) editPolicies(
 	ctx context.Context, level policyLevel, edit func(*policy.Policies), exists func(context.Context) (metadata.Txn, error),
 ) error {
-	tenant, key, below := level.tenant, level.key, level.below
+	tenant, key, below := level.namespace.Tenant, level.key, level.below
 	return ps.meta.Retry(ctx, func(ctx context.Context) error {
 		guard, err := exists(ctx)
 		if err != nil {
@@ -158,6 +167,11 @@ func (ps *Policies) editPolicies(
 		if err := ps.namespaces.tenants.checkReplication(ctx, tenant, replicationOf(before), replicationOf(now),
 			now.Over(below).AllowedClusters); err != nil {
 			return err
+		}
+		if clusters := replicationOf(now); len(clusters) > 1 && !slices.Equal(clusters, replicationOf(before)) {
+			if err := ps.catalog.Scalable.checkReplicable(ctx, level.namespace, level.topic); err != nil {
+				return err
+			}
 		}
 		value, err := json.Marshal(r.fields)
 		if err != nil {

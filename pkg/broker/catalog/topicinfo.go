@@ -53,6 +53,9 @@ func createdAt(value []byte) int64 {
 
 // Describe returns a persistent topic, or ErrNoSuchTopic. A partition is no topic here.
 func (c *Catalog) Describe(ctx context.Context, name naming.TopicName) (TopicInfo, error) {
+	if c.Scalable.Covers(name) {
+		return TopicInfo{Name: name}, errScalable(name)
+	}
 	p, err := c.partitioned(ctx, name)
 	if err != nil || p.version != 0 {
 		return TopicInfo{name, int(p.Partitions), p.CreatedAt}, err
@@ -79,6 +82,7 @@ func (c *Catalog) DescribeAll(ctx context.Context, ns naming.NamespaceName) (all
 			all = append(all, TopicInfo{name, 0, createdAt(value)})
 		}
 	})
+	all = slices.DeleteFunc(all, func(t TopicInfo) bool { return c.Scalable.Covers(t.Name) })
 	slices.SortFunc(all, func(a, b TopicInfo) int { return strings.Compare(a.Name.Local, b.Name.Local) })
 	return all, cmp.Or(err, unlisted)
 }

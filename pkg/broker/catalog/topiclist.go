@@ -123,12 +123,13 @@ func (tl *TopicLists) NonPersistentTopics(ctx context.Context, ns naming.Namespa
 		tl.nonPersistentWithPolicies(ctx, ns)))
 }
 
-// StoredTopics calls visit for the persistent topics of a namespace that have a list of ledgers, with that list.
+// StoredTopics calls visit for the persistent topics and the segments of a namespace that have a list of ledgers, with that list.
 func (tl *TopicLists) StoredTopics(ctx context.Context, ns naming.NamespaceName, visit func(naming.TopicName, []byte)) error {
-	set := newTopicSet(ns)
-	items, err := tl.meta.List(ctx, set.storedPrefix)
+	items, err := tl.meta.List(ctx, metadata.NamespaceTopicsPrefix(ns.Tenant, ns.Local()))
 	for _, item := range items {
-		visit(set.template.WithLocal(nameBelow(set.storedPrefix, item)), item.Value)
+		if name, ok := topicAt(item.Key); ok {
+			visit(name, item.Value)
+		}
 	}
 	return err
 }

@@ -14,6 +14,7 @@ const (
 	servicePulsarTLS   = "ssl"
 	serviceWebTLS      = "https"
 	serviceACLs        = "a"  // set: it applies ACLs, stored users and quotas
+	serviceSegments    = "g"  // set: it serves the segments of scalable topics
 	serviceStores      = "os" // only from a broker that has object stores
 )
 
@@ -34,6 +35,7 @@ func Services(self ownership.Member, webURL, webURLTLS string, hasStores bool) m
 		serviceWebTLS:      shortenURL(webURLTLS, self.ID),
 	}
 	services[serviceACLs] = "1"
+	services[serviceSegments] = "1"
 	if hasStores {
 		services[serviceStores] = "1"
 	}
@@ -45,6 +47,9 @@ func (m *Members) WithoutStores() []string { return m.without(serviceStores) }
 
 // WithoutACLs returns the ids of the brokers whose builds know no ACLs.
 func (m *Members) WithoutACLs() []string { return m.without(serviceACLs) }
+
+// WithoutSegments returns the ids of the brokers whose builds know no scalable topics.
+func (m *Members) WithoutSegments() []string { return m.without(serviceSegments) }
 
 func (m *Members) without(service string) (ids []string) {
 	for _, b := range m.gossiped() {

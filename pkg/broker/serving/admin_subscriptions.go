@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,7 @@ func (s *Subscriptions) ListSubscriptions(ctx context.Context, name naming.Topic
 func (s *Subscriptions) CreateSubscription(
 	ctx context.Context, name naming.TopicName, subscription string, start MessageID, properties map[string]string,
 ) error {
-	if err := checkSubscription(subscription, properties); err != nil {
+	if err := cmp.Or(checkSubscription(subscription, properties), s.catalog.Scalable.CheckNotPart(ctx, name)); err != nil {
 		return err
 	}
 	auto, err := s.catalog.AutoCreation(ctx, name, true)
@@ -66,6 +67,9 @@ func (s *Subscriptions) CreateSubscription(
 
 // DeleteSubscription removes a subscription; connected consumers are topic.ErrConsumerBusy, unless forced.
 func (s *Subscriptions) DeleteSubscription(ctx context.Context, name naming.TopicName, subscription string, force bool) error {
+	if err := s.catalog.Scalable.CheckNotPart(ctx, name); err != nil {
+		return err
+	}
 	return s.caller.call(ctx, name, func(lt *Loaded, done func(error)) {
 		lt.Topic.Unsubscribe(topic.UnsubscribeRequest{Subscription: subscription, Force: force}, done)
 	})

@@ -62,6 +62,7 @@ func (t *Topics) createNonPersistent(ctx context.Context, name naming.TopicName)
 // that reconnects may create the topic again.
 func (t *Topics) DeleteTopic(ctx context.Context, name naming.TopicName, force bool) error {
 	if ok, err := t.catalog.IsCreated(ctx, name); !ok {
+		err = cmp.Or(err, t.catalog.Scalable.CheckNotPart(ctx, name))
 		n, unknown := t.catalog.Partitions(ctx, name)
 		if n > 0 {
 			return fmt.Errorf("%s: %w", name, catalog.ErrPartitioned)
@@ -102,6 +103,9 @@ func (t *Topics) deleteNonPersistent(ctx context.Context, name naming.TopicName,
 
 // Terminate makes a topic refuse messages for good, and returns its last one.
 func (t *Topics) Terminate(ctx context.Context, name naming.TopicName) (MessageID, error) {
+	if err := t.catalog.Scalable.CheckNotPart(ctx, name); err != nil {
+		return MessageID{}, err
+	}
 	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(MessageID, error)) {
 		lt.Topic.Terminate(func(last ledger.Position, err error) { done(MessageID{int64(last.Ledger), int64(last.Entry)}, err) })
 	})

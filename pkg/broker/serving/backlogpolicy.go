@@ -37,6 +37,9 @@ func (lt *Loaded) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
 	if p.SubscriptionExpiration != nil {
 		r.SubscriptionExpiration = policy.Duration(int64(*p.SubscriptionExpiration), time.Minute)
 	}
+	if lt.topics.catalog.Scalable.Covers(lt.Name) { // a cursor is idle there while its consumers read the segments before it
+		r.SubscriptionExpiration = 0
+	}
 	if q := p.BacklogQuotas[policy.QuotaOfSize]; q != nil {
 		r.SizeQuota = topic.Quota{Limit: max(0, q.Bytes), Action: quotaActionNames[q.Action]}
 	}

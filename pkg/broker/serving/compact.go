@@ -180,6 +180,9 @@ func (c *compactionRun) withTombstonesNeeded(next func(after ledger.Position) er
 	if err != nil {
 		return err
 	}
+	if c.loaded.Name.IsSegment() { // an ancestor may have a value of the key, which would else come back
+		after = ledger.Earliest
+	}
 	return next(after)
 }
 

@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
 
@@ -72,6 +73,7 @@ type Consumer struct {
 
 	request *ConsumerRequest
 	done    func(*Consumer, error)
+	joined  bool // see Loaded.joinSubscription
 }
 
 // Subscribe connects a consumer. It checks the permission, the policies and the schema, waits for the subscribe rate, and
@@ -122,6 +124,17 @@ func (k *Consumer) checkSchema() {
 func (k *Consumer) register(probed bool) {
 	lt, r := k.Loaded, k.request
 	r.Existing, r.Schema = !lt.policies.Load().AutoSubscriptionCreation.Allow, nil
+	if r.Durable && !k.joined && lt.maybeSegment() {
+		j := Joining{
+			Subscription: r.Subscription, Latest: r.Start != ledger.Earliest, Queue: r.Type == subscription.Shared,
+			Properties: r.Properties, MustExist: r.Existing,
+		}
+		lt.joinSubscription(j, r.Start, func(err error) { k.done(nil, err) }, func(start ledger.Position) {
+			r.Start, k.joined = start, true
+			k.register(probed)
+		})
+		return
+	}
 	lt.Topic.Subscribe(r.Request, func(t *subscription.Consumer, err error) {
 		full := errors.Is(err, refusal.ErrTooManyConsumers)
 		taken := full || errors.Is(err, refusal.ErrConsumerBusy) || errors.Is(err, refusal.ErrConsumerAssign) ||

@@ -5,6 +5,7 @@
 //	Registry.OpenProducer             permission, quotas, schema, name       producer.go, batch.go, publishlimit.go
 //	Registry.Subscribe                permission, type, rate, schema         consumer.go, subscribelimit.go
 //	Topics, Subscriptions, Messages   what administrators do to a topic      admin_*.go
+//	Segments                          what a scalable topic does to its own  segments.go
 //	Registry.EndTransaction           outcomes, for topics open or closed    transactions.go
 //
 // A front end gets a producer or consumer only from OpenProducer and Subscribe, so it cannot forget a check.

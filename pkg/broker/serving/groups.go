@@ -31,7 +31,7 @@ func (ts *Registry) groupsOf(ctx context.Context, name naming.TopicName) (*topic
 		return g, nil
 	}
 	info, err := ts.catalog.Describe(ctx, name.Partitioned())
-	if errors.Is(err, catalog.ErrNoSuchTopic) { // it is only named like a partition
+	if errors.Is(err, catalog.ErrNoSuchTopic) || errors.Is(err, naming.ErrScalable) { // it is named like a partition, or a segment
 		return g, nil
 	}
 	id := info.ID()

@@ -58,7 +58,8 @@ func (lt *Loaded) inactivity() catalog.TopicRules {
 		retention = p.Retention.Time()
 	}
 	if lt.Name.IsPersistent() {
-		r.DeleteInactive, r.InactiveAfter = r.DeleteInactive && retention >= 0, max(r.InactiveAfter, retention)
+		r.DeleteInactive = r.DeleteInactive && retention >= 0 && !lt.topics.catalog.Scalable.Covers(lt.Name)
+		r.InactiveAfter = max(r.InactiveAfter, retention)
 	}
 	return r
 }

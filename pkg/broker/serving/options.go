@@ -51,6 +51,8 @@ type Options struct {
 	KnowsAllSettings func() bool
 	// NewReplicators is called on the executor of a topic that is to be replicated.
 	NewReplicators func(*Loaded) Replicators
+	// Scalable returns what the segments of scalable topics ask.
+	Scalable func() ScalableTopics
 	// Closed is told when a topic has been closed or deleted. summary may be nil.
 	Closed func(name naming.TopicName, b *ownership.Bundle, summary *topic.Summary, deleted bool)
 }
@@ -102,6 +104,7 @@ func New(
 	caller := &topicCaller{owners.Lookups, records, ts}
 	ts.Admin = &Topics{caller, records, owners.Lookups, ts}
 	ts.Subscriptions, ts.Messages = &Subscriptions{caller, records, ts.Admin}, &Messages{caller}
+	ts.Segments = &Segments{caller, ts}
 	return ts, nil
 }
 

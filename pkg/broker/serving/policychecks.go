@@ -21,7 +21,7 @@ func (lt *Loaded) mayProduce(encrypted bool) error {
 	if lt.policies.Load().EncryptionRequired && !encrypted {
 		return fmt.Errorf("%w in %s", ErrNotEncrypted, lt.FullName)
 	}
-	return nil
+	return lt.mayProduceToSegment()
 }
 
 func (lt *Loaded) maySubscribe(kind subscription.Type) error {

@@ -152,6 +152,10 @@ func (p *Producer) register(probed bool) {
 		case (errors.Is(err, refusal.ErrProducerBusy) || errors.Is(err, refusal.ErrProducerFenced)) && !probed:
 			lt.retryIfGone(lt.clients.producerConns(r.Name, lt.Topic.ExclusiveProducer()), r.Client, func() { p.register(true) },
 				func() { p.done(err) })
+		case errors.Is(err, refusal.ErrTerminated): // a client waits only some seconds for the children after this error
+			lt.runBlocking(func(ctx context.Context) error {
+				return lt.topics.opts.Scalable().AwaitChildren(ctx, lt.Name)
+			}, p.done, func() { p.done(err) })
 		case err != nil:
 			p.done(err)
 		default:
@@ -167,12 +171,19 @@ func (p *Producer) createSubscription() {
 		p.done(nil)
 		return
 	}
-	p.Loaded.Topic.CreateSubscription(p.request.InitialSubscription, ledger.Earliest, nil, func(err error) {
+	lt, name := p.Loaded, p.request.InitialSubscription
+	finish := func(err error) {
 		if err != nil {
 			p.Close(nil)
 		}
 		p.done(err)
-	})
+	}
+	create := func(start ledger.Position) { lt.Topic.CreateSubscription(name, start, nil, finish) }
+	if lt.maybeSegment() {
+		lt.joinSubscription(Joining{Subscription: name}, ledger.Earliest, finish, create)
+	} else {
+		create(ledger.Earliest)
+	}
 }
 
 // retryIfGone calls retry on the topic's executor if one of the connections that are in the way proves dead, and else refuse.

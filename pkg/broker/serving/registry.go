@@ -37,6 +37,7 @@ type Registry struct {
 	Admin         *Topics
 	Subscriptions *Subscriptions
 	Messages      *Messages
+	Segments      *Segments
 
 	opts    *Options
 	dynamic atomic.Pointer[DynamicOptions]

@@ -26,6 +26,9 @@ type Replicators interface {
 
 // otherClusters returns those that a topic's messages go to. A list without this cluster is from before clusterName was changed.
 func (ts *Registry) otherClusters(name naming.TopicName, p *policy.Policies) []string {
+	if name.IsSegment() {
+		return nil
+	}
 	if len(p.Replication) < 2 || !slices.Contains(p.Replication, ts.opts.ClusterName) || name.Local == naming.ChangeEventsTopic {
 		return nil
 	}

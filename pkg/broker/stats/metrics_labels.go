@@ -87,8 +87,13 @@ func topicLabel[T ofTopic](key string, value func(*meteredTopic) string) label[T
 	return textLabel(key, func(row *T) string { return value((*row).metered()) })
 }
 
-func (lt *meteredTopic) namespaceText() string   { return lt.name.NamespaceName().String() }
-func (lt *meteredTopic) partitionedText() string { return lt.name.Partitioned().String() }
+func (lt *meteredTopic) namespaceText() string { return lt.name.NamespaceName().String() }
+func (lt *meteredTopic) partitionedText() string {
+	if lt.name.IsSegment() {
+		return lt.name.Partitioned().AsScalable()
+	}
+	return lt.name.Partitioned().String()
+}
 
 // ledgerName is what Pulsar calls the topic's managed ledger.
 func (lt *meteredTopic) ledgerName() string {

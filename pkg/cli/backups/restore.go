@@ -76,14 +76,14 @@ func (r *restore) setScope(c session.Call) (err error) {
 
 // topicNames keeps a topic in its namespace if --as names none.
 func (r *restore) topicNames(c session.Call) (only, as string, _ error) {
-	from, err := c.Topic(r.topic)
+	from, err := c.AnyTopic(r.topic)
 	switch {
 	case err != nil || r.as == "":
 		return from.String(), "", err
 	case !strings.Contains(r.as, "/"):
 		return from.String(), from.WithLocal(r.as).String(), nil
 	}
-	to, err := c.Topic(r.as)
+	to, err := c.AnyTopic(r.as)
 	return from.String(), to.String(), err
 }
 

@@ -31,6 +31,10 @@ func (r *removal) addFlags(cmd *cobra.Command, recursive string) {
 }
 
 func (r *removal) add(ctx context.Context, c session.Call, ns naming.NamespaceName) error {
+	if scalable, _ := c.Admin.ScalableTopics(ctx, ns); len(scalable) > 0 { // older brokers have no such list
+		return session.Fail(session.Conflict, fmt.Errorf("nothing is deleted: %s has the scalable topic %s", ns, scalable[0]),
+			"Delete it first with geminga scalable delete.")
+	}
 	topics, err := c.Admin.Topics(ctx, ns)
 	r.namespaces, r.topics = append(r.namespaces, ns), append(r.topics, topics...)
 	if r.asked == nil {

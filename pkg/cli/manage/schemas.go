@@ -40,7 +40,7 @@ func Schemas(s *session.Session) *cobra.Command {
 }
 
 func versions(ctx context.Context, c session.Call) (naming.TopicName, []adminclient.Schema, error) {
-	topic, err := c.Topic(c.Args[0])
+	topic, err := c.AnyTopic(c.Args[0])
 	if err != nil {
 		return topic, nil, err
 	}
@@ -65,7 +65,7 @@ func listSchemas(ctx context.Context, c session.Call) error {
 }
 
 func showSchema(ctx context.Context, c session.Call) error {
-	topic, err := c.Topic(c.Args[0])
+	topic, err := c.AnyTopic(c.Args[0])
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func schemaCommand(
 	var proto protoFlags
 	var encoding session.Encoding
 	cmd := s.AdminCommand(use, short, func(ctx context.Context, c session.Call) error {
-		topic, err := c.Topic(c.Args[0])
+		topic, err := c.AnyTopic(c.Args[0])
 		if err != nil {
 			return err
 		}

@@ -36,6 +36,9 @@ func TopicRows(topics []adminclient.TopicSummary) (rows [][]string) {
 		if t.Partitions > 0 {
 			partitions = units.Count(t.Partitions)
 		}
+		if t.Segments > 0 {
+			partitions = units.Plural(t.Segments, "segment")
+		}
 		if t.Incomplete {
 			backlog, stored = "?", "?"
 		}

@@ -177,6 +177,14 @@ func ParseNamespace(text string) (naming.NamespaceName, error) {
 
 // Topic reads a full name, or a short one: orders, or acme/shop/orders.
 func (s *Session) Topic(text string) (naming.TopicName, error) {
+	if _, err := naming.ParseTopicName(text); errors.Is(err, naming.ErrScalable) {
+		return naming.TopicName{}, Fail(Usage, err, "geminga scalable has the commands for it.")
+	}
+	return s.AnyTopic(text)
+}
+
+// AnyTopic is Topic that also takes topic://, for which it returns the persistent name.
+func (s *Session) AnyTopic(text string) (naming.TopicName, error) {
 	if text != "" && !strings.Contains(text, "/") {
 		ns, err := s.Namespace()
 		if err != nil {
@@ -184,7 +192,7 @@ func (s *Session) Topic(text string) (naming.TopicName, error) {
 		}
 		text = ns.String() + "/" + text
 	}
-	name, err := naming.ParseTopicName(text)
+	name, _, err := naming.ParseAnyName(text)
 	if err == nil && name.Cluster != "" {
 		err = errors.New("invalid topic name: " + text + " has too many parts")
 	}
@@ -197,7 +205,7 @@ func (s *Session) Scope(text string) (adminclient.Scope, error) {
 		ns, err := ParseNamespace(text)
 		return adminclient.Scope{Namespace: ns}, err
 	}
-	t, err := s.Topic(text)
+	t, err := s.AnyTopic(text)
 	return adminclient.Scope{Namespace: t.NamespaceName(), Topic: &t}, err
 }
 

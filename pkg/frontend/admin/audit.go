@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/security/auth"
 )
@@ -24,7 +25,7 @@ func (h *handler) audited(row route) http.HandlerFunc {
 		}
 		answer := &statusRecorder{ResponseWriter: w}
 		row.serve(answer, r)
-		changes := row.changes(r) && row.path != transactions.CallsPath // brokers make those for every transaction
+		changes := row.changes(r) && row.path != transactions.CallsPath && row.path != scalable.CallsPath // brokers make many
 		if answer.status == http.StatusTemporaryRedirect || !changes && answer.status != http.StatusForbidden {
 			return
 		}

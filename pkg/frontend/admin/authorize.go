@@ -102,7 +102,7 @@ func forACLs(request authz.Request, r *http.Request) authz.Request {
 }
 
 func namesWholeTopic(r *http.Request) bool {
-	return r.Pattern == pathTopic || r.Pattern == pathTopic+"/partitions"
+	return r.Pattern == pathTopic || r.Pattern == pathTopic+"/partitions" || r.Pattern == pathScalableTopic
 }
 
 // operationOf returns what an admin's request does to topics, or 0 if it concerns none of them.
@@ -118,7 +118,8 @@ func operationOf(r *http.Request, onTopic bool) acl.Operation {
 		return 0
 	case r.Method == http.MethodPut && namesWholeTopic(r):
 		return acl.Create
-	case namesWholeTopic(r), strings.Contains(r.Pattern, "/terminate"):
+	case namesWholeTopic(r), strings.Contains(r.Pattern, "/terminate"), strings.Contains(r.Pattern, "/{segment}"),
+		last == "migrate" && onTopic:
 		return acl.Alter
 	}
 	return acl.AlterConfigs

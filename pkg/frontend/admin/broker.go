@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/replicator"
+	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/transactions"
@@ -41,6 +42,7 @@ type Broker struct {
 	AllTenants   *catalog.Tenants
 	AllPolicies  *catalog.Policies
 	Replicators  *replicator.Manager
+	Scalable     *scalable.Service
 	Standalone   bool
 
 	Transactions      *transactions.Service // nil: they are off
@@ -76,7 +78,7 @@ func BrokerOf(server *broker.Server) *Broker {
 		Schemas: c.Schemas, Catalog: c, TopicLists: c.Lists, ForceDeleter: c.ForceDeleter, AllTopics: c.Lists, AllTenants: c.Tenants,
 		Access: c.Access, Brokers: o.Brokers, Lookups: o.Lookups, Listeners: o.Listeners,
 		Topics: t.Admin, Subscriptions: t.Subscriptions, Messages: t.Messages,
-		Replicators: server.Replicators, AllPolicies: c.Policies,
+		Replicators: server.Replicators, AllPolicies: c.Policies, Scalable: server.Scalable,
 		Bundles: server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings,
 		Standalone:   server.Options.Standalone,
 		Transactions: server.Transactions, TopicTransactions: t,

@@ -19,6 +19,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/roster"
+	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/tiering"
 	"geminga/pkg/broker/transactions"
@@ -26,6 +27,7 @@ import (
 	"geminga/pkg/frontend/admin/browse"
 	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/policy"
@@ -70,6 +72,12 @@ var statusTable = []struct {
 	{catalog.ErrPartitioned, http.StatusConflict},
 	{catalog.ErrNotPartitioned, http.StatusConflict},
 	{catalog.ErrStrayPartition, http.StatusConflict},
+	{naming.ErrScalable, http.StatusConflict},
+	{layout.ErrNoSegment, http.StatusNotFound},
+	{layout.ErrSealed, http.StatusConflict},
+	{layout.ErrRefused, http.StatusPreconditionFailed},
+	{scalable.ErrOldClients, http.StatusConflict},
+	{scalable.ErrBadCall, http.StatusBadRequest},
 	{serving.ErrSubscriptionExists, http.StatusConflict},
 	{ownership.ErrNoListener, http.StatusPreconditionFailed},
 	{catalog.ErrTooManyTopics, http.StatusPreconditionFailed},

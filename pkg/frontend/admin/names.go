@@ -44,12 +44,20 @@ func namespaceOf(r *http.Request) (naming.NamespaceName, error) {
 // topicOf parses the topic that a path names.
 func topicOf(r *http.Request) (naming.TopicName, error) {
 	at := slices.Index(strings.Split(r.Pattern, "/"), "{topic}")
-	local, err := url.QueryUnescape(strings.Split(r.URL.EscapedPath(), "/")[at])
+	parts := strings.Split(r.URL.EscapedPath(), "/")
+	local, err := url.QueryUnescape(parts[at])
 	if err != nil {
 		return naming.TopicName{}, fmt.Errorf("%w: %w", naming.ErrBadTopicName, err)
 	}
-	return naming.ParseTopicName(cmp.Or(r.PathValue(pathDomain), naming.Persistent) + "://" + r.PathValue("tenant") + "/" +
-		r.PathValue("namespace") + "/" + local)
+	domain := cmp.Or(r.PathValue(pathDomain), naming.Persistent)
+	if parts[at-3] == naming.Segment {
+		domain = naming.Segment
+	}
+	name, _, err := naming.ParseAnyName(domain + "://" + r.PathValue("tenant") + "/" + r.PathValue("namespace") + "/" + local)
+	if err == nil && strings.HasPrefix(r.Pattern, pathScalable) {
+		err = name.CheckScalable()
+	}
+	return name, err
 }
 
 // subscriptionOf is the subscription that a path names. One that cannot be decoded again, such as 100%, was encoded once.

@@ -24,7 +24,7 @@ func notServedRoutes() (routes []route) {
 		{"admin REST v1",
 			[]string{"/admin/{domain}/*", "/admin/namespaces/*", "/admin/properties/*", "/admin/clusters/*", "/admin/brokers/*",
 				"/lookup/v2/destination/*"}},
-		{"scalable topics", []string{pathAdmin + "/scalable/*"}},
+		{"changing one segment of a scalable topic", []string{pathAdmin + "/segments/*"}},
 		{"scanning offloaded ledgers (internalStats shows them)", []string{pathNamespace + "/scanOffloadedLedgers"}},
 		{"cluster migration", []string{cluster + "/migrate", pathNamespace + "/migration"}},
 		{"failure domains", []string{cluster + "/failureDomains/{name}"}},

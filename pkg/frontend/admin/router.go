@@ -19,12 +19,17 @@ type compiled struct {
 	route
 	parts []string
 	rank  string
+	// segments and scalable say that its topic may also be in the domain segment or topic.
+	segments, scalable bool
 }
 
 func newRouter(sections []section) (rt router) {
 	for _, s := range sections {
 		for _, r := range s.routes {
 			c := compiled{route: r, parts: strings.Split(r.path, "/")}
+			c.segments = strings.Contains(r.path, "{topic}") && !strings.HasPrefix(r.path, pathKafka)
+			c.scalable = c.segments && (slices.Contains([]string{"Policies", "Properties", "Permissions"}, s.title) ||
+				strings.HasPrefix(r.path, "/lookup/") || strings.HasPrefix(r.path, pathOwn))
 			for _, part := range c.parts {
 				switch {
 				case part == "*":
@@ -51,13 +56,22 @@ func (c *compiled) matches(parts []string) bool {
 		switch {
 		case want == "*":
 			return true
-		case i == len(parts), !isValue(want) && want != parts[i]:
+		case i == len(parts):
 			return false
-		case want == anyDomain && parts[i] != naming.Persistent && parts[i] != naming.NonPersistent:
+		case want == anyDomain || want == naming.Persistent:
+			if !c.hasDomain(parts[i], want == anyDomain) {
+				return false
+			}
+		case !isValue(want) && want != parts[i]:
 			return false
 		}
 	}
 	return len(parts) == len(c.parts)
+}
+
+func (c *compiled) hasDomain(domain string, nonPersistent bool) bool {
+	return domain == naming.Persistent || domain == naming.NonPersistent && nonPersistent ||
+		domain == naming.Segment && c.segments || domain == naming.Scalable && c.scalable
 }
 
 // serve answers a request and returns true if some route has its path, even if the method is wrong.

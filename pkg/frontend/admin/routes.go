@@ -12,7 +12,7 @@ import (
 // route is a row of the table of Pulsar's REST. docs/reference/admin.md is made from the table.
 type route struct {
 	method      string // *: any
-	path        string // {domain} is persistent or non-persistent, another {value} any one part, * any rest
+	path        string // {domain} is one of compiled.hasDomain, another {value} any one part, * any rest
 	needs       authz.Need
 	description string
 	serve       http.HandlerFunc
@@ -89,6 +89,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Subscriptions of a namespace", namespaces.namespaceBacklogRoutes()},
 		{"Lists of topics", bundles.listRoutes()},
 		{"Topics", topics.topicRoutes()},
+		{"Scalable topics", (&scalableAPI{adapt, b.Scalable, policies}).scalableRoutes()},
 		{"Subscriptions", subscriptions.subscriptionRoutes()},
 		{"Backlogs", subscriptions.backlogRoutes()},
 		{"Geo-replication", subscriptions.replicationRoutes()},

@@ -88,6 +88,7 @@ var codeTable = []struct {
 	{topic.ErrOwnMessages, codePolicyViolation},
 	{errOnlyCompacted, codePolicyViolation},
 	{topic.ErrQuotaRefuses, codePolicyViolation},
+	{naming.ErrScalable, codeInvalidTopic},
 	{refusal.ErrTerminated, codePolicyViolation},
 	{refusal.ErrTooManyProducers, codePolicyViolation},
 	{refusal.ErrProducerFenced, codePolicyViolation},

@@ -30,6 +30,9 @@ func (f *Frontend) topicName(name string) (naming.TopicName, error) {
 		name = f.own.Namespace.String() + "/" + name
 	}
 	n, err := naming.ParseTopicName(name)
+	if err == nil && n.IsSegment() {
+		err = fmt.Errorf("%w: %s: %w", naming.ErrBadTopicName, n, naming.ErrScalable)
+	}
 	if err == nil && (!n.IsPersistent() || n.Partition >= 0) {
 		err = fmt.Errorf("%w: %s is not persistent, or is named like a partition", naming.ErrBadTopicName, n)
 	}

@@ -52,6 +52,16 @@ func requestOf(need authz.Need, cmd *pulsarpb.BaseCommand) (r authz.Request, err
 		if body.GetMetadataAutoCreationEnabled() {
 			r = r.Creating()
 		}
+	case *pulsarpb.CommandScalableTopicLookup:
+		r, err = topicRequest(need, body.GetTopic(), "")
+		if body.GetCreateIfMissing() {
+			r = r.Creating()
+		}
+	case *pulsarpb.CommandScalableTopicSubscribe:
+		name, _, err := naming.ParseAnyName(body.GetTopic())
+		return authz.ToSubscribe(name, body.GetSubscription(), true), err // a group of checkpoint consumers is named as one is
+	case *pulsarpb.CommandWatchTcAssignments:
+		return topicRequest(need, naming.CoordinatorsTopic, "")
 	case interface{ GetTopic() string }:
 		return topicRequest(need, body.GetTopic(), "")
 	case interface{ GetNamespace() string }:
@@ -61,7 +71,7 @@ func requestOf(need authz.Need, cmd *pulsarpb.BaseCommand) (r authz.Request, err
 }
 
 func topicRequest(need authz.Need, topic, subscription string) (authz.Request, error) {
-	name, err := naming.ParseTopicName(topic)
+	name, _, err := naming.ParseAnyName(topic)
 	return authz.OnTopic(need, name, subscription), err
 }
 
@@ -69,6 +79,9 @@ func topicRequest(need authz.Need, topic, subscription string) (authz.Request, e
 func (c *conn) refuseCommand(cmd *pulsarpb.BaseCommand, err error) {
 	if errors.Is(err, authz.ErrDenied) {
 		c.warn(unlessNotForwarded(ingress.KindDenied, err), "command denied", "command", cmd.GetType().String(), "reason", err)
+	}
+	if c.refuseFollower(cmd, err) {
+		return
 	}
 	request, _ := protocol.RequestID(cmd)
 	code, text := c.server.errors.describe(err)
@@ -94,8 +107,8 @@ func (c *conn) refuseCommand(cmd *pulsarpb.BaseCommand, err error) {
 	}
 }
 
-// closeRevoked closes the producers, consumers and watchers that the role may not have any more. It runs at each tick, and
-// looks only after grants have changed.
+// closeRevoked closes the producers, consumers, watchers and followers that the role may not have any more. It runs at each
+// tick, and looks only after grants have changed.
 func (c *conn) closeRevoked() {
 	s := c.server
 	if !s.opts.Authorization.Enabled {
@@ -130,6 +143,12 @@ func (c *conn) closeRevoked() {
 	for id, w := range c.watchers {
 		if revoked(authz.Request{Need: authz.Lookup, Namespace: w.Namespace}) {
 			c.closeWatcher(id)
+		}
+	}
+	for _, f := range c.followers {
+		if revoked(f.need) {
+			c.IO.Close(authz.ErrDenied) // no command tells a client that its updates have ended
+			return
 		}
 	}
 }

@@ -80,6 +80,7 @@ func TestEveryCommandAsEveryRole(t *testing.T) {
 		"LOOKUP": either, "PARTITIONED_METADATA": either, "GET_TOPICS_OF_NAMESPACE": either, "WATCH_TOPIC_LIST": either,
 		"GET_SCHEMA": either,
 		"PRODUCER":   "producer admin root", "GET_OR_CREATE_SCHEMA": "producer admin root", "SUBSCRIBE": "consumer admin root",
+		"SCALABLE_TOPIC_LOOKUP": either, "WATCH_SCALABLE_TOPICS": either, "SCALABLE_TOPIC_SUBSCRIBE": "consumer admin root",
 	}
 	s := startGuarded(t)
 	owner := connectRole(t, s, "root") // has the ids that the others name

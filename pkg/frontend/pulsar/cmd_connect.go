@@ -74,6 +74,8 @@ func (c *conn) replyConnected() {
 				SupportsTopicWatchers:                             proto.Bool(c.server.opts.Watch != nil),
 				SupportsGetPartitionedMetadataWithoutAutoCreation: proto.Bool(true),
 				SupportsReplDedupByLidAndEid:                      proto.Bool(true),
+				SupportsScalableTopics:                            trueOrAbsent(c.server.scalable.Enabled()),
+				SupportsTcMetadataDiscovery:                       trueOrAbsent(c.server.scalable.Enabled()),
 				SupportsKafkaBatches:                              trueOrAbsent(c.server.opts.Topic.Offsets),
 			},
 		},
@@ -95,7 +97,7 @@ func (c *conn) refuse(err error) {
 	c.IO.CloseAfterFlush(err)
 }
 
-// trueOrAbsent keeps a flag that Pulsar does not have off the wire unless it is set.
+// trueOrAbsent keeps a flag that older Pulsars do not have off the wire unless it is set.
 func trueOrAbsent(flag bool) *bool {
 	if !flag {
 		return nil

@@ -22,7 +22,7 @@ import (
 func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.LookupTopic
 	request, began := req.GetRequestId(), time.Now()
-	name, err := naming.ParseTopicName(req.GetTopic())
+	name, _, err := naming.ParseAnyName(req.GetTopic())
 	if err != nil {
 		c.replyLookup(request, ownership.Location{}, err)
 		return nil

@@ -84,6 +84,7 @@ func keysOf(req *pulsarpb.CommandSubscribe) (p keyshared.Policy, ranges []keysha
 	meta := req.GetKeySharedMeta()
 	p.Sticky = meta.GetKeySharedMode() == pulsarpb.KeySharedMode_STICKY
 	p.OutOfOrder = meta.GetAllowOutOfOrderDelivery()
+	p.Buckets = p.Sticky && meta.GetEntryBucketDispatch()
 	if p.Sticky {
 		for _, r := range meta.GetHashRanges() {
 			ranges = append(ranges, keyshared.Range{Start: r.GetStart(), End: r.GetEnd()})

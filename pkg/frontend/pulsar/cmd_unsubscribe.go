@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/refusal"
 	"geminga/rpc/pulsarpb"
 )
@@ -16,6 +17,10 @@ func handleUnsubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	k := c.consumers[id]
 	if k == nil || k.state != ready {
 		c.fail(request, errNoConsumer)
+		return nil
+	}
+	if k.durable && c.server.catalog.Scalable.Covers(k.topicName) {
+		c.fail(request, catalog.PartError(k.topicName))
 		return nil
 	}
 	k.topic.Unsubscribe(req.GetForce(), func(err error) {

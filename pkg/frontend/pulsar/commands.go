@@ -57,6 +57,15 @@ func commandTable() []command {
 		pulsarpb.BaseCommand_END_TXN_ON_PARTITION:      {needs: nothingMore, handle: handleEndTxnOnParticipant},
 		pulsarpb.BaseCommand_END_TXN_ON_SUBSCRIPTION:   {needs: nothingMore, handle: handleEndTxnOnParticipant},
 		pulsarpb.BaseCommand_TC_CLIENT_CONNECT_REQUEST: {needs: nothingMore, handle: handleTCConnect},
+
+		pulsarpb.BaseCommand_SCALABLE_TOPIC_LOOKUP:       {needs: authz.Lookup, handle: handleScalableLookup},
+		pulsarpb.BaseCommand_SCALABLE_TOPIC_CLOSE:        {needs: nothingMore, handle: handleScalableClose},
+		pulsarpb.BaseCommand_SCALABLE_TOPIC_SUBSCRIBE:    {needs: authz.Consume, handle: handleScalableSubscribe},
+		pulsarpb.BaseCommand_SCALABLE_TOPIC_UNSUBSCRIBE:  {needs: nothingMore, handle: handleScalableUnsubscribe},
+		pulsarpb.BaseCommand_WATCH_SCALABLE_TOPICS:       {needs: authz.Lookup, handle: handleWatchScalable},
+		pulsarpb.BaseCommand_WATCH_SCALABLE_TOPICS_CLOSE: {needs: nothingMore, handle: handleWatchScalableClose},
+		pulsarpb.BaseCommand_WATCH_TC_ASSIGNMENTS:        {needs: authz.Lookup, handle: handleWatchCoordinators},
+		pulsarpb.BaseCommand_WATCH_TC_ASSIGNMENTS_CLOSE:  {needs: nothingMore, handle: handleWatchCoordinatorsClose},
 	}
 	return table[:]
 }

@@ -1,6 +1,7 @@
 package pulsar
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -49,6 +50,7 @@ type conn struct {
 	producers map[uint64]*producer
 	consumers map[uint64]*consumer
 	watchers  map[uint64]*watcher
+	followers map[followerKey]*follower
 	// closedProducers holds ids of producers that we closed while the client may still have sends in flight for them.
 	closedProducers map[uint64]struct{}
 
@@ -81,6 +83,9 @@ func (c *conn) Closed() {
 	}
 	for id := range c.watchers {
 		c.closeWatcher(id)
+	}
+	for key := range c.followers {
+		c.stopFollower(key, context.Canceled)
 	}
 	for _, p := range c.probes {
 		p.done(false)
@@ -200,8 +205,8 @@ func (c *conn) frame(root *eventloop.Root, b []byte) error {
 	if err := f.Unmarshal(&base); err != nil {
 		return c.malformed(err, b)
 	}
+	base.Type = f.Type.Enum() // a frame may name two types: authorize the one that is handled
 	if cmd.needs != nothingMore && c.server.opts.Authorization.Enabled {
-		base.Type = f.Type.Enum() // a frame may name two types: authorize the one that is handled
 		return c.authorize(cmd, &base)
 	}
 	return cmd.handle(c, &base)

@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
@@ -83,6 +84,8 @@ func errorCodes() []errorCode {
 		{errOtherConsumers, pulsarpb.ServerError_MetadataError},
 		{errNoTransactions, pulsarpb.ServerError_NotAllowedError},
 		{errOnlyForBrokers, pulsarpb.ServerError_NotAllowedError},
+		{naming.ErrScalable, pulsarpb.ServerError_NotAllowedError},
+		{layout.ErrUnreadable, pulsarpb.ServerError_PersistenceError},
 		{naming.ErrBadTopicName, pulsarpb.ServerError_InvalidTopicName},
 		{naming.ErrBadNamespace, pulsarpb.ServerError_InvalidTopicName},
 		{entryformat.ErrChecksum, pulsarpb.ServerError_ChecksumError},

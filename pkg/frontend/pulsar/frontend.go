@@ -19,6 +19,7 @@ import (
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/peerclients"
+	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/transactions"
 )
@@ -58,6 +59,8 @@ type Frontend struct {
 
 	transactions *transactions.Service // nil: they are off
 	peerClients  *peerclients.Table
+	scalable     *scalable.Service
+	coordinators lastCoordinators
 
 	commands             []command
 	errors               errorTable
@@ -79,7 +82,7 @@ func (s *Frontend) Attach(ctx context.Context, core *broker.Core) (err error) {
 	s.opts, s.log, s.life = core.Options, core.Options.Logger, core.Lifecycle
 	s.catalog, s.listeners, s.lookups, s.topics, s.ingress = core.Catalog, core.Owners.Listeners, core.Owners.Lookups,
 		core.Topics, core.Ingress
-	s.metadata, s.transactions, s.peerClients = core.Metadata, core.Transactions, core.PeerClients
+	s.metadata, s.transactions, s.peerClients, s.scalable = core.Metadata, core.Transactions, core.PeerClients, core.Scalable
 	for _, l := range s.ingress.Group.Loops() {
 		st := &loopState{}
 		st.out.loop = l

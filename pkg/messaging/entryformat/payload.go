@@ -126,6 +126,8 @@ type Metadata struct {
 	Chunks, ChunkID   int32 // Chunks 0: not chunked
 	ChunkedSize       int32 // of all chunks together
 	Marker            int32
+	LeastHash         int32 // of the keys of a batch for a scalable topic
+	HasLeastHash      bool
 	Batch             bool // num_messages_in_batch is there
 	IsMarker          bool
 	Replicated        bool // replicated_from is there
@@ -208,6 +210,8 @@ func (m *Metadata) setOptional(f *protoscan.Fields) {
 		f.SetI32(&m.ChunkedSize)
 	case 29:
 		f.SetI32(&m.ChunkID)
+	case 33:
+		m.HasLeastHash = f.SetI32(&m.LeastHash) || m.HasLeastHash
 	case 100:
 		f.SetBool(&m.KafkaBatch)
 	}

@@ -4,7 +4,8 @@ import "slices"
 
 // Assignment says how hashes get their owners.
 type Assignment struct {
-	Sticky bool // each consumer names its ranges
+	Buckets bool // see Policy
+	Sticky  bool // each consumer names its ranges
 	// Otherwise a new consumer gets half of the largest range, or, without SplitRanges, so many points of a ring.
 	SplitRanges bool
 	RingPoints  int
@@ -15,12 +16,17 @@ type Owners[C any] struct {
 	selector  selector[C]
 	consumers []*C
 	spans     space[C]
-	index     index[C] // of spans
+	index     index[C]         // of spans
+	buckets   *bucketDealer[C] // nil unless it is the selector
 }
 
 // Reset forgets all consumers.
 func (o *Owners[C]) Reset(a Assignment) {
+	o.buckets = nil
 	switch {
+	case a.Buckets:
+		o.buckets = &bucketDealer[C]{}
+		o.selector = o.buckets
 	case a.Sticky:
 		o.selector = &stickyRanges[C]{}
 	case a.SplitRanges:
@@ -32,7 +38,7 @@ func (o *Owners[C]) Reset(a Assignment) {
 	o.update()
 }
 
-// Join gives a consumer its hashes. ranges count only with Sticky. After an error nothing has changed.
+// Join gives a consumer its hashes. ranges count only with Sticky or Buckets. After an error nothing has changed.
 func (o *Owners[C]) Join(c *C, name string, ranges []Range) error {
 	if err := o.selector.Join(c, name, ranges); err != nil {
 		return err

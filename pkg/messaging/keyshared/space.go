@@ -7,6 +7,8 @@ type Range struct{ Start, End int32 }
 type Policy struct {
 	Sticky     bool // each consumer names its ranges; else the broker assigns them
 	OutOfOrder bool // a key may move to another consumer while messages of it are unacknowledged
+	// Buckets says that all consumers name the same ranges, and that the broker deals those out whole.
+	Buckets bool
 }
 
 // span assigns the hashes after the previous span, up to end, to a consumer, or to none (nil).

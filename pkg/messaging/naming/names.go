@@ -18,6 +18,8 @@ var (
 const (
 	Persistent    = "persistent"
 	NonPersistent = "non-persistent"
+	Segment       = "segment" // a part of a scalable topic
+	Scalable      = "topic"   // never that of a TopicName: see ParseAnyName
 )
 
 const (
@@ -76,11 +78,11 @@ func (n NamespaceName) Local() string {
 
 // TopicName is a checked name of a topic or of one partition of it. Values are comparable.
 type TopicName struct {
-	Domain    string // Persistent or NonPersistent
+	Domain    string // Persistent, NonPersistent or Segment
 	Tenant    string
 	Cluster   string // "" in today's names
 	Namespace string
-	Local     string // with the partition's suffix, if any; may contain slashes in names with a cluster
+	Local     string // with the partition's suffix, if any; may contain slashes in names with a cluster; a segment's has one
 	Partition int    // -1: not a partition
 }
 
@@ -102,10 +104,15 @@ func ParseTopicName(s string) (TopicName, error) {
 			return TopicName{}, fmt.Errorf("%w %q: expected topic or tenant/namespace/topic", ErrBadTopicName, clip(s))
 		}
 	}
-	if domain != Persistent && domain != NonPersistent {
-		return TopicName{}, fmt.Errorf("%w %q: unknown domain %q", ErrBadTopicName, clip(s), clip(domain))
+	switch domain {
+	case Persistent, NonPersistent:
+		return parseRest(s, domain, rest)
+	case Segment:
+		return parseSegment(s, rest)
+	case Scalable:
+		return TopicName{}, fmt.Errorf("%w %q: %w", ErrBadTopicName, clip(s), ErrScalable)
 	}
-	return parseRest(s, domain, rest)
+	return TopicName{}, fmt.Errorf("%w %q: unknown domain %q", ErrBadTopicName, clip(s), clip(domain))
 }
 
 func parseRest(s, domain, rest string) (TopicName, error) {
@@ -139,10 +146,16 @@ func (t TopicName) NamespaceName() NamespaceName {
 }
 
 // IsPersistent reports whether messages are stored.
-func (t TopicName) IsPersistent() bool { return t.Domain == Persistent }
+func (t TopicName) IsPersistent() bool { return t.Domain == Persistent || t.Domain == Segment }
 
-// Partitioned is the name without the suffix of the partition.
+// Partitioned is the name without the suffix of the partition: the one that has the policies, the permissions and the schema.
+// For a segment it is the persistent name of its scalable topic.
 func (t TopicName) Partitioned() TopicName {
+	if t.IsSegment() {
+		t.Domain = Persistent
+		t.Local, _, _ = strings.Cut(t.Local, "/")
+		return t
+	}
 	if t.Partition < 0 {
 		return t
 	}

@@ -56,6 +56,9 @@ type Policies struct {
 
 	Kafka *KafkaTopic `json:"kafkaTopic,omitempty"`
 
+	// AutoScale has the fields of layout.Rules that are set. It is a map so that the levels are merged field by field.
+	AutoScale map[string]any `json:"scalableTopicAutoScalePolicy,omitempty"`
+
 	// Global is what a topic sets for all clusters. It lies between the topic's other policies and the namespace's.
 	Global *Policies `json:"global,omitempty"`
 

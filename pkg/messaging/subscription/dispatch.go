@@ -255,7 +255,7 @@ func (d *dispatcher) inspect(payload []byte) entryInfo {
 		info.chunk = newChunk(&md)
 	case d.keys == nil:
 	case parsed:
-		info.hash = d.keys.hasher.Hash(&md)
+		info.hash = d.keys.owners.HashOfEntry(&d.keys.hasher, &md)
 	default:
 		info.hash = d.keys.hasher.None()
 	}

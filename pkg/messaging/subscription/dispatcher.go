@@ -139,7 +139,8 @@ func (d *dispatcher) acceptType(kind Type, policy keyshared.Policy) error {
 		}
 		return nil
 	}
-	if d.kind != kind {
+	hashesChange := d.keys != nil && (policy.Buckets || d.keys.policy.Buckets) // those of waiting entries depend on the buckets
+	if d.kind != kind || hashesChange {
 		d.rewind()
 		d.kind, d.keys, d.active.failover = kind, nil, kind == Failover
 	}

@@ -78,6 +78,7 @@ func newKeyDispatcher(o *Options, exec *executor.Executor, readMore func()) *key
 func (k *keyDispatcher) setPolicy(p keyshared.Policy) {
 	k.policy = p
 	k.owners.Reset(keyshared.Assignment{
+		Buckets:     p.Buckets,
 		Sticky:      p.Sticky,
 		SplitRanges: k.opts.SubscriptionKeySharedHashRanges,
 		RingPoints:  k.opts.SubscriptionKeySharedConsistentHashingReplicaPoints,

@@ -31,6 +31,17 @@ func (a *SubscriptionAdmin) Durable() []string {
 	return names
 }
 
+// DurableOrOpening is Durable with those that are being created or deleted, in no order.
+func (a *SubscriptionAdmin) DurableOrOpening() (names []string) {
+	a.subs.exec.AssertCurrent()
+	for name, s := range a.subs.slots {
+		if s.durable && (s.state != slotOpen || !s.sub.IsReplicator()) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // NonDurable returns the names of the other subscriptions, such as those of readers.
 func (a *SubscriptionAdmin) NonDurable() (names []string) {
 	for _, s := range a.subs.list(true) {
@@ -57,6 +68,11 @@ func (a *SubscriptionAdmin) SetProperties(name string, properties map[string]str
 		}
 		s.SetProperties(properties, func(err error) { done(struct{}{}, err) })
 	}, func(_ struct{}, err error) { done(err) })
+}
+
+// StoredBacklog is that of a subscription.
+func (a *SubscriptionAdmin) StoredBacklog(name string, done func(int64, error)) {
+	collectOne(a.subs, name, (*subscription.Subscription).StoredBacklog, done)
 }
 
 // FindInBacklog finds entry n of a subscription's backlog, counted from 1.

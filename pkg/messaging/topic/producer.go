@@ -97,7 +97,7 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 	if t.opts.ImportsFrom != "" {
 		return nil, fmt.Errorf("%s: %w", t.fullName, ErrImporting)
 	}
-	if t.log.Terminated() {
+	if t.Sealed() {
 		return nil, fmt.Errorf("%s: %w", t.fullName, refusal.ErrTerminated)
 	}
 	if r.Name == "" {

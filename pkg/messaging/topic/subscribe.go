@@ -59,6 +59,17 @@ func (t *Topic) checkSubscribe(r *subscription.Request) error {
 
 // CreateSubscription creates a durable subscription without a consumer, unless it exists. done runs on the topic's executor.
 func (t *Topic) CreateSubscription(name string, start ledger.Position, properties map[string]string, done func(error)) {
+	t.createSubscription(cursor.Options{Name: name, Durable: true, Initial: start, Properties: properties},
+		t.opts.MaxSubscriptionsPerTopic, done)
+}
+
+// CreateAdmittedSubscription is CreateSubscription for a segment, whose topic has checked the limit of subscriptions.
+func (t *Topic) CreateAdmittedSubscription(name string, start ledger.Position, properties map[string]string, done func(error)) {
+	t.createSubscription(cursor.Options{Name: name, Durable: true, Initial: start, Properties: properties}, 0, done)
+}
+
+func (t *Topic) createSubscription(o cursor.Options, limit int, done func(error)) {
+	name := o.Name
 	if err := cmp.Or(t.checkNotReplicator(name), t.ready()); err != nil {
 		done(err)
 		return
@@ -70,11 +81,11 @@ func (t *Topic) CreateSubscription(name string, start ledger.Position, propertie
 	t.usage.count++
 	s := t.subs.slots[name]
 	if s == nil {
-		if err := t.subs.checkLimit(t.opts.MaxSubscriptionsPerTopic); err != nil {
+		if err := t.subs.checkLimit(limit); err != nil {
 			done(err)
 			return
 		}
-		s = t.subs.open(cursor.Options{Name: name, Durable: true, Initial: start, Properties: properties})
+		s = t.subs.open(o)
 	}
 	switch {
 	case !s.durable:
@@ -82,7 +93,7 @@ func (t *Topic) CreateSubscription(name string, start ledger.Position, propertie
 	case s.state == slotOpen:
 		done(nil)
 	default:
-		s.await(func() { t.CreateSubscription(name, start, properties, done) }, done)
+		s.await(func() { t.createSubscription(o, limit, done) }, done)
 	}
 }
 

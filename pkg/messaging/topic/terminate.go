@@ -2,9 +2,11 @@ package topic
 
 import (
 	"fmt"
+	"time"
 
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/executor"
 )
 
 // termination is a Terminate in progress: messages in flight get their receipts, then the log stores that it has ended.
@@ -37,6 +39,35 @@ func (t *Topic) Terminate(done func(last ledger.Position, err error)) {
 	}
 }
 
+// sealedProducersStay is far longer than a client takes to learn of the segments that follow.
+const sealedProducersStay = 5 * time.Second
+
+// Seal is Terminate for a segment of a scalable topic. Its producers stay open for a while, and their sends get no answer: the
+// client closes them when it gets the new graph, and sends to the children in order. An error would start its few seconds of
+// patience before that graph exists, and a producer that the broker closes races with the graph, which costs Java its connection.
+func (t *Topic) Seal(done func(error)) {
+	t.sealed = true
+	t.Terminate(func(_ ledger.Position, err error) { done(err) })
+}
+
+// Terminated reports whether it is stored that the topic takes no more messages.
+func (t *Topic) Terminated() bool { return t.log.Terminated() && !t.termination.inProgress() }
+
+// Sealed reports that the topic takes no more messages, although that may not be stored yet.
+func (t *Topic) Sealed() bool { return t.sealed || t.log.Terminated() }
+
+func (t *Topic) closeProducersOfTerminated() {
+	if !t.sealed {
+		t.producers.closeAll()
+		return
+	}
+	t.exec.After(sealedProducersStay, executor.Func(func() {
+		if t.state == running {
+			t.producers.closeAll()
+		}
+	}))
+}
+
 func (t *Topic) advanceTermination() {
 	e := &t.termination
 	if !e.inProgress() || e.storing || !t.publisher.idle() {
@@ -44,7 +75,7 @@ func (t *Topic) advanceTermination() {
 	}
 	e.storing = true
 	t.log.Terminate(func() {
-		t.producers.closeAll()
+		t.closeProducersOfTerminated()
 		for _, s := range t.subs.slots {
 			s.sub.Executor().PostFunc(s.sub.TopicTerminated)
 		}

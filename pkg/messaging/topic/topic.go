@@ -122,6 +122,7 @@ type Topic struct {
 	state       topicState
 	closing     closing
 	termination termination
+	sealed      bool // see Seal
 	usage       usage
 }
 
@@ -299,7 +300,9 @@ func (t *Topic) idle() bool {
 func (t *Topic) isRunning() bool { return t.state == running }
 
 // accepting reports that the topic takes messages.
-func (t *Topic) accepting() bool { return t.state == running && !t.termination.inProgress() }
+func (t *Topic) accepting() bool {
+	return t.state == running && !t.termination.inProgress() && !t.sealed
+}
 
 // ready returns an error unless the topic accepts requests.
 func (t *Topic) ready() error {

@@ -76,6 +76,7 @@ type Figures struct {
 type TopicSummary struct {
 	Name       string   `json:"name"`
 	Partitions int      `json:"partitions"`
+	Segments   int      `json:"segments,omitempty"` // the active ones of a scalable topic
 	Open       bool     `json:"open"`
 	Incomplete bool     `json:"incomplete,omitempty"` // backlog and storage are not known
 	Brokers    []string `json:"brokers"`

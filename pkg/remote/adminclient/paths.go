@@ -35,6 +35,16 @@ func NamespacePath(ns naming.NamespaceName) string {
 // TopicPath is where the routes of a topic begin.
 func TopicPath(t naming.TopicName) string { return root + "/" + topicSegments(t) }
 
+// ScalablePath is the path of a scalable topic.
+func ScalablePath(t naming.TopicName) string {
+	return root + "/scalable/" + namespaceSegments(t.NamespaceName()) + "/" + escape(t.Local)
+}
+
+// ScalableSubscriptionPath follows a ScalablePath.
+func ScalableSubscriptionPath(subscription string) string {
+	return "/subscriptions/" + escape(escape(subscription))
+}
+
 // subscriptionPath encodes the name twice, because brokers decode it twice.
 func subscriptionPath(t naming.TopicName, subscription string) string {
 	once := escape(subscription)

@@ -54,6 +54,11 @@ func (c *Client) Topics(ctx context.Context, ns naming.NamespaceName) ([]naming.
 	return all, err
 }
 
+// ScalableTopics lists those of a namespace, which Topics leaves out.
+func (c *Client) ScalableTopics(ctx context.Context, ns naming.NamespaceName) ([]string, error) {
+	return get[[]string](ctx, c, root+"/scalable/"+namespaceSegments(ns))
+}
+
 func (c *Client) topicNames(ctx context.Context, path string) ([]naming.TopicName, error) {
 	texts, err := get[[]string](ctx, c, path)
 	if err != nil {

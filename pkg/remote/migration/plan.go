@@ -139,7 +139,7 @@ func (j *Job) findServices(ctx context.Context, ns *namespace, found *Findings) 
 		{functions, Note, "Geminga runs no functions. Run them as programs of their own."},
 		{sources, Note, connectors},
 		{sinks, Note, connectors},
-		{scalableTopics, Gap, "Geminga has no scalable topics. They are not copied."},
+		{scalableTopics, Gap, "Scalable topics cannot be replicated, so they are not copied."},
 	} {
 		names, err := j.pulsar.running(ctx, s.service, ns.name)
 		if err != nil {

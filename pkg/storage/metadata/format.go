@@ -14,7 +14,8 @@ const Format = FormatWithDenials
 // The formats. A cluster has the lowest that its data allows, so that it can go back to an older build.
 const (
 	FirstFormat = 1
-	// FormatWithDenials has an ACL that denies something, which builds without ACLs would allow.
+	// FormatWithDenials has an ACL that denies something, which builds without ACLs would allow. A scalable topic needs it too:
+	// those builds do not know that its name is taken, and would delete its schema and policies.
 	FormatWithDenials = 2
 )
 

@@ -22,6 +22,7 @@ import (
 //	/tenants/<tenant>
 //	/namespaces/<tenant>/<namespace>
 //	/partitioned/<tenant>/<namespace>/<domain>/<topic>
+//	/scalable/<tenant>/<namespace>/<topic>            layout.Record: the segments and subscriptions of a scalable topic
 //	/topics/<tenant>/<namespace>/<domain>/<topic>     managedledger's info: the list of ledgers
 //	/ledgerpages/<tenant>/<namespace>/<domain>/<topic>/<ledger>   gzip: older ledgers of that list
 //	/cursors/<tenant>/<namespace>/<domain>/<topic>/<subscription>
@@ -65,6 +66,7 @@ const (
 	TenantsPrefix     = "/tenants/"
 	NamespacesPrefix  = "/namespaces/"
 	PartitionedPrefix = "/partitioned/"
+	ScalablePrefix    = "/scalable/"
 	TopicsPrefix      = "/topics/"
 	CursorsPrefix     = "/cursors/"
 	DedupPrefix       = "/dedup/"
@@ -135,7 +137,17 @@ func PartitionedTopicPrefix(tenant, namespace, domain string) string {
 	return join(PartitionedPrefix, tenant, namespace, domain) + "/"
 }
 
-// TopicKey is the key of a topic's list of ledgers. domain is "persistent". A partition is a topic of its own.
+// ScalableKey is the key of the record of a scalable topic.
+func ScalableKey(tenant, namespace, topic string) string {
+	return join(ScalablePrefix, tenant, namespace, topic)
+}
+
+// ScalableTopicPrefix is the prefix of a namespace's ScalableKeys.
+func ScalableTopicPrefix(tenant, namespace string) string {
+	return join(ScalablePrefix, tenant, namespace) + "/"
+}
+
+// TopicKey is the key of a topic's list of ledgers. domain is "persistent" or "segment". A partition is a topic of its own.
 func TopicKey(tenant, namespace, domain, topic string) string {
 	return join(TopicsPrefix, tenant, namespace, domain, topic)
 }
@@ -143,6 +155,11 @@ func TopicKey(tenant, namespace, domain, topic string) string {
 // TopicPrefix is the prefix of the TopicKeys of a namespace and domain.
 func TopicPrefix(tenant, namespace, domain string) string {
 	return join(TopicsPrefix, tenant, namespace, domain) + "/"
+}
+
+// NamespaceTopicsPrefix is the prefix of the TopicKeys of a namespace.
+func NamespaceTopicsPrefix(tenant, namespace string) string {
+	return join(TopicsPrefix, tenant, namespace) + "/"
 }
 
 // ParseTopicKey takes a TopicKey apart.

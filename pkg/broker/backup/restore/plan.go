@@ -85,7 +85,7 @@ func New(in *Input) (*Plan, error) {
 	}
 	p.raiseLedgerCounter()
 	for _, step := range []func([]*wholeTopic) error{
-		p.checkEmpty, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addTopics, p.addLogs,
+		p.checkEmpty, p.raiseFormat, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addTopics, p.addLogs,
 	} {
 		if err := step(topics); err != nil {
 			return nil, err
@@ -210,6 +210,9 @@ func (p *planner) checkEmpty([]*wholeTopic) error {
 			p.inTheWay = append(p.inTheWay, "Kafka groups")
 		case strings.HasPrefix(key, metadata.TransactionLogsPrefix) && !p.isRestored(key):
 			p.inTheWay = append(p.inTheWay, "logs of transactions")
+		case strings.HasPrefix(key, metadata.ScalablePrefix) && string(p.Cluster[wholeBegunKey].Value) != p.Backup.ID:
+			name, _ := nameIn(key)
+			p.inTheWay = append(p.inTheWay, name.String())
 		case strings.HasPrefix(key, metadata.TopicsPrefix) && !p.isRestored(key):
 			parts, _ := partsOf(key, metadata.TopicsPrefix, 4)
 			if name, err := topicOf(parts); err == nil && name.Tenant != systemTenant {
@@ -223,6 +226,15 @@ func (p *planner) checkEmpty([]*wholeTopic) error {
 // systemTenant has the topics of health checks, which a cluster may have before anybody has used it.
 const systemTenant = "pulsar"
 
+// raiseFormat locks older builds out before anything is written that they would misread.
+func (p *planner) raiseFormat(topics []*wholeTopic) error {
+	scalable := slices.ContainsFunc(topics, func(t *wholeTopic) bool { return p.scalableRecord(t.from) != nil })
+	if scalable || p.scope.whole() && slices.ContainsFunc(p.below(metadata.ACLsPrefix), p.isDenial) {
+		p.write(metadata.ClusterKey, metadata.SetFormat(p.Cluster[metadata.ClusterKey], metadata.FormatWithDenials)...)
+	}
+	return nil
+}
+
 // addOthers adds what belongs to the cluster as a whole. A record that the cluster has already stays.
 func (p *planner) addOthers([]*wholeTopic) error {
 	if !p.scope.whole() {
@@ -231,13 +243,10 @@ func (p *planner) addOthers([]*wholeTopic) error {
 	known := []string{
 		metadata.TenantsPrefix, metadata.NamespacesPrefix, metadata.PartitionedPrefix, metadata.CursorsPrefix, metadata.DedupPrefix,
 		metadata.TopicPoliciesPrefix, metadata.SchemasPrefix, metadata.SchemaVersionsPrefix, metadata.SchemaIndexPrefix,
-		subjects.Prefix,
+		metadata.ScalablePrefix, subjects.Prefix,
 	}
 	if !p.WithReplication {
 		known = append(known, metadata.ClustersPrefix)
-	}
-	if slices.ContainsFunc(p.below(metadata.ACLsPrefix), p.isDenial) {
-		p.write(metadata.ClusterKey, metadata.SetFormat(p.Cluster[metadata.ClusterKey], metadata.FormatWithDenials)...)
 	}
 	for _, key := range p.keys {
 		handled := slices.ContainsFunc(known, func(prefix string) bool { return strings.HasPrefix(key, prefix) })

@@ -20,7 +20,8 @@ var (
 
 // Request says what to restore.
 type Request struct {
-	// Only is a tenant, a namespace or a persistent topic, by its full name. If it is empty, the whole cluster is restored.
+	// Only is a tenant, a namespace or a persistent or scalable topic, by its full name. If it is empty, the whole cluster is
+	// restored.
 	Only string `json:"only,omitempty"`
 	// As is another name for it.
 	As string `json:"as,omitempty"`
@@ -44,9 +45,9 @@ func parsePath(text string) (path, error) {
 		ns, err := naming.ParseNamespaceName(text)
 		return path{ns.Tenant, ns.Local()}, err
 	}
-	name, err := naming.ParseTopicName(text)
-	if err == nil && (!name.IsPersistent() || name.Partition >= 0) {
-		err = fmt.Errorf("%s must be a whole persistent topic", name)
+	name, _, err := naming.ParseAnyName(text)
+	if err == nil && (!name.IsPersistent() || name.Partitioned() != name) {
+		err = fmt.Errorf("%s must be a whole persistent or scalable topic", name)
 	}
 	return path{name.Tenant, name.NamespaceName().Local(), name.Local}, err
 }

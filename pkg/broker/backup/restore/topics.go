@@ -28,11 +28,25 @@ func policiesKey(n naming.TopicName) string {
 	return metadata.TopicPoliciesKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
 }
 
-// nameIn returns the topic that a key of a list, of partitions, of policies or of a schema is about.
+func scalableKey(n naming.TopicName) string {
+	return metadata.ScalableKey(n.Tenant, n.NamespaceName().Local(), n.Local)
+}
+
+// scalableRecord returns the backup's record of a scalable topic, or nil.
+func (p *planner) scalableRecord(n naming.TopicName) []byte {
+	if !n.IsPersistent() {
+		return nil
+	}
+	return p.Manifest.Records[scalableKey(n)]
+}
+
+// nameIn returns the topic that a key of a list, of partitions, of segments, of policies or of a schema is about.
 func nameIn(key string) (naming.TopicName, bool) {
-	if parts, ok := partsOf(key, metadata.SchemasPrefix, 3); ok {
-		name, err := topicOf(path{parts[0], parts[1], naming.Persistent, parts[2]})
-		return name, err == nil
+	for _, prefix := range []string{metadata.SchemasPrefix, metadata.ScalablePrefix} {
+		if parts, ok := partsOf(key, prefix, 3); ok {
+			name, err := topicOf(path{parts[0], parts[1], naming.Persistent, parts[2]})
+			return name, err == nil
+		}
 	}
 	for _, prefix := range []string{metadata.TopicsPrefix, metadata.PartitionedPrefix, metadata.TopicPoliciesPrefix} {
 		if parts, ok := partsOf(key, prefix, 4); ok {
@@ -73,7 +87,7 @@ func (p *planner) topicsInScope() ([]*wholeTopic, error) {
 
 func (p *planner) hasScope(topics []*wholeTopic) bool {
 	stored := slices.ContainsFunc(topics, func(t *wholeTopic) bool {
-		return len(t.partitions) > 0 || p.Manifest.Records[partitionedKey(t.from)] != nil
+		return len(t.partitions) > 0 || p.Manifest.Records[partitionedKey(t.from)] != nil || p.scalableRecord(t.from) != nil
 	})
 	switch from := p.scope.from; len(from) {
 	case 1:
@@ -132,6 +146,12 @@ func (p *planner) addTopics(topics []*wholeTopic) error {
 // isOccupied takes a partitioned topic that has no partition stored for the backup's, if that has none either.
 func (p *planner) isOccupied(t *wholeTopic, s state) bool {
 	have := p.Cluster[partitionedKey(t.to)]
+	if scalable := p.Cluster[scalableKey(t.to)]; scalable.Version != 0 && t.to.IsPersistent() && s == absent {
+		return len(t.partitions) > 0 || !bytes.Equal(scalable.Value, p.scalableRecord(t.from))
+	}
+	if s == absent && have.Version != 0 && p.scalableRecord(t.from) != nil {
+		return true
+	}
 	if s != absent || have.Version == 0 {
 		return s == occupied
 	}
@@ -141,6 +161,16 @@ func (p *planner) isOccupied(t *wholeTopic, s state) bool {
 
 // addTopic writes the schema and the policies before any partition can be opened.
 func (p *planner) addTopic(t *wholeTopic, s state) error {
+	scalable := p.scalableRecord(t.from)
+	if scalable != nil {
+		if err := t.to.CheckScalable(); err != nil {
+			return fmt.Errorf("%w: %w", ErrBadScope, err)
+		}
+		if p.Cluster[scalableKey(t.to)].Version != 0 { // it is written last, and segments may have been pruned since
+			p.before = append(p.before, t.to.AsScalable())
+			return nil
+		}
+	}
 	if s == absent {
 		p.addSchema(t)
 		if record := p.Manifest.Records[policiesKey(t.from)]; record != nil {
@@ -162,6 +192,9 @@ func (p *planner) addTopic(t *wholeTopic, s state) error {
 	if len(record) > 0 {
 		id.CreatedAt = record.number("createdAt")
 		p.addPartitioned(t.to, record)
+	}
+	if scalable != nil { // last, because a segment that the record has is created empty if it is not stored
+		p.put(scalableKey(t.to), scalable)
 	}
 	p.Topics[id.ID()] = t.to
 	return nil

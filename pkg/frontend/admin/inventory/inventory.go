@@ -81,6 +81,7 @@ type stored struct {
 	summaries  map[naming.TopicName]*topic.Summary // nil: the topic is open, or was not closed cleanly
 	decoded    map[uint64]*topic.Summary           // the same by the hash of the record, since decoding is most of the work
 	partitions map[naming.TopicName]int
+	segments   map[naming.TopicName]int
 	tenants    []string
 	namespaces []naming.NamespaceName
 }
@@ -89,7 +90,7 @@ func (inv *Inventory) decode(records catalog.TopicRecords, before map[uint64]*to
 	n := len(records.Stored)
 	s := stored{
 		summaries: make(map[naming.TopicName]*topic.Summary, n), decoded: make(map[uint64]*topic.Summary, n),
-		partitions: records.Partitions,
+		partitions: records.Partitions, segments: records.Segments,
 	}
 	for name, value := range records.Stored {
 		hash := maphash.Bytes(inv.seed, value)
@@ -182,17 +183,25 @@ func (inv *Inventory) assemble(parts map[string]*Part, s *stored) (topics []*Top
 			parts[full] = closedPart(full, summary, inv.from.Stats.Topics.GroupStatsOfClosed(name, summary), now)
 		}
 	}
-	partitions := map[naming.TopicName][]*Part{}
+	partitions, segments := map[naming.TopicName][]*Part{}, map[naming.TopicName][]*Part{}
 	for name, n := range s.partitions {
-		partitions[name] = make([]*Part, n)
+		if s.segments[name] == 0 {
+			partitions[name] = make([]*Part, n)
+		}
 	}
 	for _, p := range parts {
 		name, err := naming.ParseTopicName(p.Name)
-		if all := partitions[name.Partitioned()]; name.Partition >= 0 && name.Partition < len(all) {
-			all[name.Partition] = p
-		} else if err == nil {
+		switch whole := name.Partitioned(); {
+		case s.segments[whole] > 0:
+			segments[whole] = append(segments[whole], p)
+		case name.Partition >= 0 && name.Partition < len(partitions[whole]):
+			partitions[whole][name.Partition] = p
+		case err == nil:
 			topics = append(topics, topicOf(name, 0, p))
 		}
+	}
+	for name, active := range s.segments {
+		topics = append(topics, scalableOf(name, active, segments[name]))
 	}
 	for name, all := range partitions {
 		topics = append(topics, topicOf(name, len(all), all...))
@@ -225,7 +234,7 @@ func (inv *Inventory) Describe(ctx context.Context, v Viewer, name naming.TopicN
 	}
 	s := inv.decode(records, nil)
 	topics := inv.assemble(parts, &s)
-	if name.Partition >= 0 && name.Partition < s.partitions[whole] {
+	if name.Partition >= 0 && name.Partition < s.partitions[whole] || name.IsSegment() && parts[name.String()] != nil {
 		topics = []*Topic{topicOf(name, 0, parts[name.String()])}
 	}
 	i := slices.IndexFunc(topics, func(t *Topic) bool { return t.name == name })

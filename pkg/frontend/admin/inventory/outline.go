@@ -102,12 +102,19 @@ func namesIn(records catalog.TopicRecords) []*Topic {
 		topics = append(topics, &Topic{Name: text, Partitions: partitions, name: name, lowerName: strings.ToLower(text)})
 	}
 	for name := range records.Stored {
-		if name.Partition < 0 || name.Partition >= records.Partitions[name.Partitioned()] {
+		whole := name.Partitioned()
+		if records.Segments[whole] == 0 && (name.Partition < 0 || name.Partition >= records.Partitions[whole]) {
 			add(name, 0)
 		}
 	}
 	for name, partitions := range records.Partitions {
-		add(name, partitions)
+		if records.Segments[name] == 0 {
+			add(name, partitions)
+		}
+	}
+	for name, active := range records.Segments {
+		text := name.AsScalable()
+		topics = append(topics, &Topic{Name: text, Segments: active, name: name, lowerName: strings.ToLower(text)})
 	}
 	slices.SortFunc(topics, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
 	return topics
@@ -152,10 +159,13 @@ func (inv *Inventory) recordsOf(ctx context.Context, names []naming.TopicName) (
 		each[i], err = inv.from.Lists.OneTopic(ctx, names[i])
 		return err
 	})
-	all := catalog.TopicRecords{Stored: map[naming.TopicName][]byte{}, Partitions: map[naming.TopicName]int{}}
+	all := catalog.TopicRecords{
+		Stored: map[naming.TopicName][]byte{}, Partitions: map[naming.TopicName]int{}, Segments: map[naming.TopicName]int{},
+	}
 	for _, records := range each {
 		maps.Copy(all.Stored, records.Stored)
 		maps.Copy(all.Partitions, records.Partitions)
+		maps.Copy(all.Segments, records.Segments)
 	}
 	return all, err
 }

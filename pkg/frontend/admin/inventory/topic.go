@@ -62,6 +62,7 @@ type Part struct {
 type Topic struct {
 	Name       string   `json:"name"`
 	Partitions int      `json:"partitions"`
+	Segments   int      `json:"segments,omitempty"` // the active ones of a scalable topic
 	Open       bool     `json:"open"`
 	Incomplete bool     `json:"incomplete,omitempty"` // the figures of it or of a partition are not known
 	Brokers    []string `json:"brokers"`
@@ -129,6 +130,16 @@ func (s *Subscription) merge(o *Subscription) {
 	}
 	s.MsgRateOut += o.MsgRateOut
 	s.AckRate += o.AckRate
+}
+
+// scalableOf sums the segments of a scalable topic.
+func scalableOf(name naming.TopicName, active int, parts []*Part) *Topic {
+	t := topicOf(name, 0, parts...)
+	t.Name, t.Segments = name.AsScalable(), active
+	for _, s := range t.subscriptions {
+		s.Topic = t.Name
+	}
+	return t
 }
 
 // topicOf sums parts, which are indexed by their partition and nil where one has never been used.

@@ -68,8 +68,6 @@ func Ledgers(record metadata.Item) ([]ledger.Ref, error) {
 
 // CreateOps returns the operations that give an empty log cursors with the names and properties of another log's.
 func CreateOps(key string, cursors []metadata.Item) ([]metadata.Operation, error) {
-	start := ackState{mark: ledger.Earliest}
-	state, _, _ := appendRecord(nil, recordLink{}, start.content(), recordLimits{})
 	var ops []metadata.Operation
 	for _, item := range cursors {
 		name, ok := metadata.CursorName(item.Key)
@@ -77,13 +75,19 @@ func CreateOps(key string, cursors []metadata.Item) ([]metadata.Operation, error
 		if !ok || err != nil {
 			return nil, fmt.Errorf("%w: %s", logerror.ErrCorrupt, item.Key)
 		}
-		value, err := (&storedInfo{
-			State: state, Properties: model.Properties, CreatedAt: time.Now().UnixMilli(), LogOnly: true,
-		}).encode()
+		op, err := CreateOp(key, name, model.Properties)
 		if err != nil {
 			return nil, err
 		}
-		ops = append(ops, metadata.Put(metadata.CursorKey(key, name), value))
+		ops = append(ops, op)
 	}
 	return ops, nil
+}
+
+// CreateOp returns the operation that gives a log which is not open a cursor at its beginning.
+func CreateOp(key, name string, properties map[string]string) (metadata.Operation, error) {
+	start := ackState{mark: ledger.Earliest}
+	state, _, _ := appendRecord(nil, recordLink{}, start.content(), recordLimits{})
+	value, err := (&storedInfo{State: state, Properties: properties, CreatedAt: time.Now().UnixMilli(), LogOnly: true}).encode()
+	return metadata.Put(metadata.CursorKey(key, name), value), err
 }

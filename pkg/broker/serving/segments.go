@@ -1,0 +1,203 @@
+package serving
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"geminga/pkg/broker/catalog"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/jobs"
+)
+
+// ScalableTopics is what a segment asks of its topic. The methods block.
+type ScalableTopics interface {
+	// JoinSubscription returns when all segments have a subscription. It reports false for a topic that is not scalable.
+	JoinSubscription(ctx context.Context, segment naming.TopicName, j Joining) (scalable bool, _ error)
+	// AwaitChildren returns when clients can learn of the segments that follow a sealed one.
+	AwaitChildren(ctx context.Context, segment naming.TopicName) error
+}
+
+// Joining describes the subscription that a client wants on a segment.
+type Joining struct {
+	Subscription string
+	Latest       bool
+	Queue        bool
+	Properties   map[string]string
+	MustExist    bool
+}
+
+// maybeSegment is true of a segment, and of all that a migration may have made one. On the topic's executor.
+func (lt *Loaded) maybeSegment() bool {
+	return lt.Name.IsSegment() || lt.Name.IsPersistent() && lt.Topic.Sealed()
+}
+
+// joinSubscription calls next with the position at which the subscription begins here if it has no cursor yet. In a segment that
+// is the earliest: the topic decides where a subscription begins, once, and a segment that came later must be read whole.
+func (lt *Loaded) joinSubscription(j Joining, start ledger.Position, failed func(error), next func(ledger.Position)) {
+	lt.runBlocking(func(ctx context.Context) error {
+		scalable, err := lt.topics.opts.Scalable().JoinSubscription(ctx, lt.Name, j)
+		if scalable {
+			start = ledger.Earliest
+		}
+		return err
+	}, failed, func() { next(start) })
+}
+
+// Segments does to a segment what its topic asks for, on the segment's owner. Unlike Topics and Subscriptions it does not refuse
+// to.
+type Segments struct {
+	caller *topicCaller
+	loaded *Registry
+}
+
+// confirmed is onTopic for a result that must not come from an owner that has been replaced and does not know it yet.
+func confirmed[T any](ctx context.Context, s *Segments, name naming.TopicName, do func(*Loaded, func(T, error))) (T, error) {
+	var opened *Loaded
+	result, err := onTopic(ctx, s.caller, name, func(lt *Loaded, done func(T, error)) {
+		opened = lt
+		do(lt, done)
+	})
+	if err != nil {
+		return result, err
+	}
+	return result, s.loaded.owners.Confirm(ctx, opened.Bundle)
+}
+
+// Open opens a segment, and so creates it.
+func (s *Segments) Open(ctx context.Context, name naming.TopicName) error {
+	return s.caller.call(ctx, name, func(_ *Loaded, done func(error)) { done(nil) })
+}
+
+// Seal makes a segment refuse messages for good, and returns its durable subscriptions. Later ones go through JoinSubscription.
+func (s *Segments) Seal(ctx context.Context, name naming.TopicName) ([]string, error) {
+	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func([]string, error)) {
+		lt.Topic.Seal(func(err error) { done(lt.Topic.Subscriptions().DurableOrOpening(), err) })
+	})
+}
+
+// CreateCursor gives a segment a subscription, unless it has it.
+func (s *Segments) CreateCursor(
+	ctx context.Context, name naming.TopicName, subscription string, latest bool, properties map[string]string,
+) error {
+	start := ledger.Earliest
+	if latest {
+		start = ledger.Latest
+	}
+	_, err := confirmed(ctx, s, name, func(lt *Loaded, done func(struct{}, error)) {
+		lt.Topic.CreateAdmittedSubscription(subscription, start, properties, func(err error) { done(struct{}{}, err) })
+	})
+	return err
+}
+
+// MaxSubscriptions returns the limit that settings and policies give a topic, or 0.
+func (s *Segments) MaxSubscriptions(name naming.TopicName) int {
+	if p, _ := s.loaded.catalog.CachedPolicies(name); p.MaxSubscriptions != nil {
+		return int(*p.MaxSubscriptions)
+	}
+	return max(0, s.loaded.dynamic.Load().Topic.MaxSubscriptionsPerTopic)
+}
+
+// DeleteCursor removes a subscription from a segment, and closes its consumers.
+func (s *Segments) DeleteCursor(ctx context.Context, name naming.TopicName, subscription string) error {
+	return s.caller.call(ctx, name, func(lt *Loaded, done func(error)) {
+		lt.Topic.Unsubscribe(topic.UnsubscribeRequest{Subscription: subscription, Force: true}, done)
+	})
+}
+
+// Drained reports that a subscription has acknowledged all of a sealed segment, and that this is stored.
+func (s *Segments) Drained(ctx context.Context, name naming.TopicName, subscription string) (bool, error) {
+	ask := func(lt *Loaded, done func(bool, error)) {
+		terminated := lt.Topic.Terminated()
+		lt.Topic.Subscriptions().StoredBacklog(subscription, func(n int64, err error) { done(terminated && n == 0, err) })
+	}
+	lt := s.loaded.Serving(name.String())
+	var drained bool
+	var err error
+	if lt == nil {
+		drained, err = onTopic(ctx, s.caller, name, ask)
+	} else { // this is asked often, and onTopic reads the metadata
+		drained, err = jobs.Await(ctx, lt.FullName, func(done func(bool, error)) { lt.Exec.PostFunc(func() { ask(lt, done) }) })
+	}
+	if errors.Is(err, refusal.ErrNoSubscription) {
+		return false, nil
+	}
+	return drained && err == nil, err
+}
+
+// Need says why a sealed segment cannot be deleted.
+type Need struct {
+	Backlogs []string `json:"backlogs,omitempty"` // the subscriptions and readers that have one
+	Kept     bool     `json:"kept,omitempty"`     // by retention, compaction or an open transaction
+}
+
+// Needed tells what keeps a segment that was sealed at a time.
+func (s *Segments) Needed(ctx context.Context, name naming.TopicName, sealedAt time.Time) (Need, error) {
+	return confirmed(ctx, s, name, func(lt *Loaded, done func(Need, error)) {
+		subscriptions, known := lt.Topic.Subscriptions().DurableOrOpening(), s.loaded.MayDelete() && lt.Topic.Terminated()
+		lt.Topic.Stats(topicstats.Options{NoPublishers: true, NoConsumers: true}, func(st *topicstats.Topic) {
+			need := Need{Kept: !known || st.OngoingTxnCount > 0 || s.loaded.SweepRules(name).keeps(st, sealedAt)}
+			for _, subscription := range subscriptions {
+				need.Kept = need.Kept || st.Subscriptions[subscription] == nil
+			}
+			for subscription, sub := range st.Subscriptions {
+				if sub.MsgBacklog > 0 {
+					need.Backlogs = append(need.Backlogs, subscription)
+				}
+			}
+			done(need, nil)
+		})
+	})
+}
+
+// keeps reports that the policies keep acknowledged messages of a sealed segment.
+func (r SweepRules) keeps(st *topicstats.Topic, sealedAt time.Time) bool {
+	switch retention := r.Retention; {
+	case st.Ledger.Compacted != nil || st.Compaction.Running:
+		return true
+	case st.Ledger.Entries == 0:
+		return false
+	default:
+		return retention.Compaction || retention.Time < 0 || time.Since(sealedAt) < retention.Time
+	}
+}
+
+// Stats returns nil for a segment that is not open, unless open is set.
+func (s *Segments) Stats(ctx context.Context, name naming.TopicName, open bool) (*topicstats.Topic, error) {
+	if !open && s.loaded.Serving(name.String()) == nil {
+		return nil, nil //nolint:nilnil // as the comment says
+	}
+	return s.loaded.Admin.StatsOf(ctx, name, topicstats.Options{})
+}
+
+// Delete removes a segment that its topic no longer has, or that never was stored.
+func (s *Segments) Delete(ctx context.Context, name naming.TopicName) error {
+	b, err := s.caller.lookups.Acquire(ctx, name)
+	if err != nil {
+		return err
+	}
+	r, err := s.loaded.catalog.Scalable.Get(ctx, name)
+	if err != nil {
+		return err
+	}
+	if _, live := r.Find(name); live && !r.Deleting {
+		return fmt.Errorf("%s is in use again: %w", name, refusal.ErrNotAllowed)
+	}
+	if stored, err := s.loaded.catalog.IsCreated(ctx, name); !stored {
+		return err
+	}
+	return jobs.AwaitErr(ctx, "delete "+name.String(), func(done func(error)) { s.loaded.forceDelete(name, b, done) })
+}
+
+// mayProduceToSegment is for a policy of replication that has come in another way than its route, which refuses it.
+func (lt *Loaded) mayProduceToSegment() error {
+	if lt.Name.IsSegment() && len(lt.policies.Load().Replication) > 1 {
+		return fmt.Errorf("%s: %w", lt.FullName, catalog.ErrNotReplicable)
+	}
+	return nil
+}
