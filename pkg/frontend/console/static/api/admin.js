@@ -147,3 +147,10 @@ export const getTransactions = (signal) => request('GET', `${own}/transactions`,
 
 /** @param {T.Transaction} t */
 export const abortTransaction = (t) => change('POST', `/admin/v3/transactions/abortTransaction/${t.coordinator}/${t.sequence}`);
+
+/**
+ * @param {TopicName} topic
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<T.ScalableStats>}
+ */
+export const getScalableStats = (topic, signal) => request('GET', `${pulsar}/${topic.path.replace('topic', 'scalable')}/stats`, { signal });

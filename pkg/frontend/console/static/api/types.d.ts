@@ -61,6 +61,7 @@ export interface Figures extends Rates {
 export interface Topic extends Figures {
   name: string;
   partitions: number;
+  segments?: number;
   open: boolean;
   incomplete?: boolean;
   brokers: string[];
@@ -379,4 +380,28 @@ export interface TopicConfig {
 export interface TopicConfigs {
   kafkaTopic: boolean;
   configs: TopicConfig[];
+}
+
+export interface ScalableSegment {
+  name: string;
+  state: 'ACTIVE' | 'SEALED';
+  hashRange: { start: number; end: number };
+  parentIds: number[];
+  entryBuckets: number;
+  ownerBroker: string;
+  storageSize: number;
+  load: { msgRateIn: number };
+}
+
+export interface ScalableStats {
+  controllerBroker: string;
+  autoScale: { policy: { enabled: boolean } };
+  layout: { segments: Record<string, ScalableSegment> };
+  msgRateIn: number;
+  byteRateIn: number;
+  msgRateOut: number;
+  byteRateOut: number;
+  storageSize: number;
+  producers: unknown[];
+  subscriptions: Record<string, { type?: string; msgBacklog: number; msgRateOut: number; consumers: { consumerName: string; segmentIds: number[] }[] }>;
 }

@@ -57,7 +57,7 @@ export function topicList(page, { namespace, namespaces, none }) {
       { name: 'state', label: 'State', options: stateOptions },
     ],
     columns: [
-      { title: 'Topic', kind: 'main', sort: 'name', cell: (t) => [topicLink(t.name), t.name.startsWith('non-') && badge('non-persistent')] },
+      { title: 'Topic', kind: 'main', sort: 'name', cell: (t) => [topicLink(t.name), t.name.startsWith('non-') && badge('non-persistent'), !!t.segments && badge('scalable')] },
       { title: 'Partitions', kind: 'number wide', sort: 'partitions', cell: (t) => figure(t.partitions, (n) => String(n || '–')) },
       ...figureColumns,
     ],

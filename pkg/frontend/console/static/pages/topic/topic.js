@@ -18,6 +18,7 @@ import { kafkaTab } from './kafka.js';
 import { messagesTab } from './messages.js';
 import { partitionsTab } from './partitions.js';
 import { producersTab } from './producers.js';
+import { scalablePage } from './scalable.js';
 import { schemaTab } from './schema.js';
 import { openSend } from './send.js';
 import { subscriptionsTab } from './subscriptions.js';
@@ -103,6 +104,7 @@ export function topicPage(page) {
   const name = topicName(`${domain}://${tenant}/${namespace}/${local}`);
   const base = baseOf(name);
   page.title = name.local;
+  if (domain === 'topic') return scalablePage(page, name, wanted);
   const tools = h('div', { class: 'row' });
   const top = h('div', { class: 'stack' }, loading());
   const body = h('div', { class: 'stack' });
@@ -127,6 +129,10 @@ export function topicPage(page) {
   const refresh = page.poll(2000, async (signal) => {
     const detail = await load(signal);
     if (!detail) return;
+    if (detail.topic.segments) {
+      location.replace(links.topic(detail.topic.name));
+      return;
+    }
     const first = !context;
     const tab = allTabs.map(({ label }) => label.toLowerCase()).find((id) => id === wanted) ?? (detail.topic.may.consume ? 'messages' : 'producers');
     const c = (context ??= { page, name, detail, refresh });
