@@ -210,7 +210,7 @@ campaign.race: ## all unit tests with the race detector
 	$(RACE) ./... $(ARGS)
 
 campaign.properties: ## topics under random operations
-	$(GO) test ./pkg/messaging/subscription ./pkg/messaging/topic -run '^TestRandom' -timeout 60m -properties.seeds 2000 $(ARGS)
+	$(GO) test ./pkg/messaging/subscription ./pkg/messaging/topic ./pkg/broker/scalable -run '^TestRandom' -timeout 60m -properties.seeds 2000 $(ARGS)
 
 campaign.model: ## a broker under random clients of both protocols, policies, pauses of days and crashes
 	$(GO) test ./pkg/model -timeout 120m -properties.seeds 300 $(ARGS)
@@ -265,6 +265,9 @@ campaign.fuzz: test.fuzz ## also the decoders of Kafka's batches, of Produce and
 
 campaign.moves: build ## move a topic every 2 s for ten minutes; prints the publish gap
 	$(INTEGRATION) -timeout 60m -v -run '^TestMoves$$' ./cluster -bin ../../$(BIN) -moves.for 10m -moves.every 2s $(ARGS)
+
+campaign.scalable: build ## ten minutes of splits, merges and kills under the V5 client; a split's pause beside Pulsar's; needs Maven and Java 21
+	$(INTEGRATION) -timeout 60m -v -run '^Test(Load|Pauses)$$' ./scalable -bin ../../$(BIN) -scalable.for 10m -scalable.pauses 1m $(ARGS)
 
 campaign.replication: build ## three clusters replicate for ten minutes, with kills, unloads and links that are cut or delayed
 	$(INTEGRATION) -timeout 60m -v -run '^TestThreeClusters' ./replication -bin ../../$(BIN) -replication.for 10m $(ARGS)

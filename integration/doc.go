@@ -1,6 +1,7 @@
 // Package integration tests the built daemons with real clients.
 //
-//   - admin, cli, cluster, messaging, migration, replication, scale, security, storage and telemetry hold the tests by subject.
+//   - admin, cli, cluster, messaging, migration, replication, scalable, scale, security, storage and telemetry hold the tests by
+//     subject.
 //   - serializers has programs with Confluent's serializers, for a test in kafka.
 //   - console drives the console in a browser.
 //   - compat compares with Pulsar, and with the data of older builds.

@@ -30,7 +30,7 @@ var featureNames = []string{
 	"schema-evolution", "schema-auto", "schema-per-message", "schema-admin",
 	"shared-failover", "key-shared", "negative-ack", "grouped-ack", "dead-letter", "retry-letter", "delayed",
 	"reader", "table-view", "compaction", "multi-topic", "pattern", "seek", "interceptors", "exclusive-producer", "deduplication",
-	"partitions-update", "consumer-stats", "terminate", "http-lookup", "reconnect", "transactions",
+	"partitions-update", "consumer-stats", "terminate", "http-lookup", "reconnect", "transactions", "scalable-topics",
 	"idempotence", "groups", "cooperative-groups", "static-members", "consumer-protocol", "topic-admin", "group-admin", "configs",
 	"share-groups", "two-protocols",
 	"tls", "authentication", "authorization", "sasl-plain", "sasl-scram", "sasl-oauthbearer", "acls", "quotas",

@@ -21,7 +21,7 @@ type client struct {
 
 var languageNames = map[string]string{
 	"cpp": "C++", "dotnet": ".NET", "go": "Go", "java": "Java", "node": "Node", "python": "Python", "rust": "Rust", "tools": "Tools",
-	"flink": "Flink", "spring": "Spring Boot",
+	"flink": "Flink", "spring": "Spring Boot", "java-v5": "Java V5",
 	"kafka-confluent": "confluent-kafka", "kafka-franz": "franz-go", "kafka-go": "kafka-go", "kafka-java": "Java",
 	"kafka-js": "KafkaJS", "kafka-kcat": "kcat", "kafka-sarama": "Sarama",
 }
