@@ -89,6 +89,9 @@ var layout = map[string]rules{
 	"messaging/layout":           {"naming", false, false},
 	"frontend/admin/scalableapi": {"layout naming scalable topicstats", false, false},
 
+	"frontend/admin/entryheader": {"serving", false, false},
+	"frontend/admin/schemajson":  {"protofile schema", false, false},
+
 	"broker/peerclients": {"metadata metastore", true, true},
 
 	"cli": {
@@ -118,7 +121,7 @@ var layout = map[string]rules{
 	"cli/units":    {"", false, false},
 
 	"frontend/admin": {
-		"layout scalable scalableapi " +
+		"entryheader layout scalable scalableapi schemajson " +
 			"access accessapi acl auth authz backup balancer broker browse catalog checkup entryformat health inventory " +
 			"jobs kafkaadmin kafkagroups ledger lifecycle managedledger manifest naming offload origin overview ownership " +
 			"policy protofile quota refusal replication replicator restore roster schema scram selfreport serving stats " +

@@ -34,6 +34,7 @@ func pairWithRegistries(t *testing.T) (east, west *region, send func(...[]byte))
 		fronts[o.ClusterName] = kafka.New(kafka.Options{
 			Listeners: []kafka.Listener{{Name: "PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0"}},
 			Namespace: shop, ClusterID: func(context.Context) string { return "test" },
+			Topics: func(*broker.Core) kafka.TopicAdmin { return nil },
 		})
 		o.Others, o.Topic.Offsets = []broker.Frontend{fronts[o.ClusterName]}, true
 		o.Schemas.Registry.Enabled, o.Schemas.Registry.Namespace = true, shop

@@ -9,6 +9,7 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/frontend/admin/entryheader"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/subscription"
@@ -81,7 +82,7 @@ func (a *topicsAPI) internalStats(r *http.Request, name naming.TopicName) (objec
 	for _, l := range in.Ledgers {
 		if !l.Closed { // Pulsar counts the open ledger apart, and scripts add it
 			stats["currentLedgerEntries"], stats["currentLedgerSize"], l.Entries, l.Bytes = l.Entries, l.Bytes, 0, 0
-			stats["lastLedgerCreatedTimestamp"] = date(in.CurrentSince.UnixMilli())
+			stats["lastLedgerCreatedTimestamp"] = entryheader.Date(in.CurrentSince.UnixMilli())
 		}
 		shown := ledgerStats(int64(l.ID), l.Entries, l.Bytes)
 		shown["group"], shown["offloaded"] = l.Group, l.Copied()
@@ -121,7 +122,7 @@ func cursorStats(c *subscription.CursorInternals, added int64) object {
 		stats["pendingReadOps"] = 1
 	}
 	if c.Durable {
-		stats["lastLedgerSwitchTimestamp"] = date(c.Record.ModifiedAt)
+		stats["lastLedgerSwitchTimestamp"] = entryheader.Date(c.Record.ModifiedAt)
 	}
 	return stats
 }
@@ -179,9 +180,9 @@ func internalInfo(in *topic.Internals) object {
 }
 
 func recordInfo(version, created, modified int64) object {
-	info := object{"version": version, "modificationDate": date(modified)}
+	info := object{"version": version, "modificationDate": entryheader.Date(modified)}
 	if created != 0 {
-		info["creationDate"] = date(created)
+		info["creationDate"] = entryheader.Date(created)
 	}
 	return info
 }

@@ -2,11 +2,13 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"net/http"
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/frontend/admin/entryheader"
 	"geminga/pkg/messaging/naming"
 )
 
@@ -108,3 +110,15 @@ type entryID struct {
 }
 
 func wholeEntry(id serving.MessageID) entryID { return entryID{id, -1, -1, 0} }
+
+// writeEntry answers a stored entry: what its metadata says in headers, the message or the batch as the body.
+func (a *messagesAPI) writeEntry(ctx context.Context, w http.ResponseWriter, name naming.TopicName, id serving.MessageID) error {
+	e, err := a.messages.ReadEntry(ctx, name, id.Ledger, id.Entry)
+	if err != nil {
+		return err
+	}
+	entryheader.Add(w.Header(), id, &e)
+	w.Header().Set("Content-Type", "application/octet-stream")
+	_, _ = w.Write(e.Body)
+	return nil
+}

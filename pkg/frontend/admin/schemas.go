@@ -7,10 +7,18 @@ import (
 	"net/http"
 	"strconv"
 
+	"geminga/pkg/frontend/admin/schemajson"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/observe/health"
 )
+
+// maxSchemaBody has room for the largest schema with every byte behind a backslash.
+const maxSchemaBody = 2*schema.MaxSize + maxBody
+
+type schemaVersion struct {
+	Version int64 `json:"version"`
+}
 
 // schemaCall is one request about a topic's schema.
 type schemaCall struct {
@@ -47,7 +55,7 @@ func (a *schemasAPI) withSchema(serve func(schemaCall, context.Context) error) h
 	return a.on.topic(func(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 		err := serve(schemaCall{w, r, a.schemas, a.schemas.SchemaRegistry(), name, schema.IDOf(name)}, r.Context())
 		switch {
-		case errors.Is(err, errBadSchemaRequest):
+		case errors.Is(err, schemajson.ErrBadRequest):
 			health.WriteReason(w, http.StatusBadRequest, err.Error())
 		case errors.Is(err, schema.ErrNotFound):
 			health.WriteReason(w, http.StatusNotFound, "Schema not found") // Pulsar's words, which tools look for
@@ -70,21 +78,21 @@ func (c schemaCall) get(ctx context.Context) (err error) {
 	version := int64(schema.Latest)
 	if text := c.r.PathValue("version"); text != "" {
 		if version, err = strconv.ParseInt(text, 10, 64); err != nil {
-			return fmt.Errorf("%w: the version %.40q is not a number", errBadSchemaRequest, text)
+			return fmt.Errorf("%w: the version %.40q is not a number", schemajson.ErrBadRequest, text)
 		}
 		if version < 0 {
 			return schema.ErrNotFound
 		}
 	}
 	s, err := c.registry.Get(ctx, c.id, version)
-	return c.answer(http.StatusOK, schemaAnswerOf(s), err)
+	return c.answer(http.StatusOK, schemajson.AnswerOf(s), err)
 }
 
 func (c schemaCall) list(ctx context.Context) error {
 	all, err := c.registry.All(ctx, c.id)
-	answers := make([]schemaAnswer, len(all))
+	answers := make([]schemajson.Answer, len(all))
 	for i, s := range all {
-		answers[i] = schemaAnswerOf(s)
+		answers[i] = schemajson.AnswerOf(s)
 	}
 	return c.answer(http.StatusOK, map[string]any{"getSchemaResponses": answers}, err)
 }
@@ -121,14 +129,14 @@ func (c schemaCall) check(ctx context.Context) error {
 }
 
 func (c schemaCall) proposal(ctx context.Context) (s schema.Schema, strategy schema.Strategy, err error) {
-	if s, err = readSchema(c.r.Body); err == nil {
+	if s, err = schemajson.Read(c.r.Body); err == nil {
 		strategy, err = c.broker.SchemaStrategy(ctx, c.topic)
 	}
 	return s, strategy, err
 }
 
 func (c schemaCall) find(ctx context.Context) error {
-	s, err := readSchema(c.r.Body)
+	s, err := schemajson.Read(c.r.Body)
 	if err != nil {
 		return err
 	}

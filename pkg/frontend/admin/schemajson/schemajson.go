@@ -1,4 +1,4 @@
-package admin
+package schemajson
 
 import (
 	"bytes"
@@ -12,16 +12,11 @@ import (
 	"geminga/pkg/messaging/schema"
 )
 
-// maxSchemaBody has room for the largest schema with every byte behind a backslash.
-const maxSchemaBody = 2*schema.MaxSize + maxBody
+// ErrBadRequest says that a request about a schema has not the form that Pulsar's clients send.
+var ErrBadRequest = errors.New("bad request")
 
-var errBadSchemaRequest = errors.New("bad request")
-
-type schemaVersion struct {
-	Version int64 `json:"version"`
-}
-
-type schemaAnswer struct {
+// Answer is one version of a schema.
+type Answer struct {
 	Version    int64             `json:"version"`
 	Type       string            `json:"type"`
 	Timestamp  int64             `json:"timestamp"`
@@ -29,8 +24,9 @@ type schemaAnswer struct {
 	Properties map[string]string `json:"properties"`
 }
 
-func schemaAnswerOf(s schema.Stored) schemaAnswer {
-	return schemaAnswer{s.Version, s.Type.String(), s.Timestamp, schemaText(s.Schema), s.Properties}
+// AnswerOf returns a stored schema in the form of the REST.
+func AnswerOf(s schema.Stored) Answer {
+	return Answer{s.Version, s.Type.String(), s.Timestamp, schemaText(s.Schema), s.Properties}
 }
 
 // schemaText is a schema's data as the admin API shows it: a key/value pair as JSON.
@@ -60,7 +56,8 @@ func partData(text json.RawMessage) []byte {
 	return compact.Bytes()
 }
 
-func readSchema(body io.Reader) (s schema.Schema, err error) {
+// Read decodes the schema in the body of a request.
+func Read(body io.Reader) (s schema.Schema, err error) {
 	var posted struct {
 		Type, Schema string
 		Properties   map[string]string
@@ -69,7 +66,7 @@ func readSchema(body io.Reader) (s schema.Schema, err error) {
 		if _, tooLong := errors.AsType[*http.MaxBytesError](err); tooLong {
 			return s, fmt.Errorf("%w: the body is too long; a schema has at most %d bytes", schema.ErrInvalid, schema.MaxSize)
 		}
-		return s, fmt.Errorf(`%w: the body must be {"type":…,"schema":…,"properties":{…}}: %w`, errBadSchemaRequest, err)
+		return s, fmt.Errorf(`%w: the body must be {"type":…,"schema":…,"properties":{…}}: %w`, ErrBadRequest, err)
 	}
 	s = schema.Schema{Data: []byte(posted.Schema), Properties: posted.Properties}
 	s.Type, err = schema.ParseType(posted.Type)

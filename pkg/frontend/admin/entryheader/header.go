@@ -1,7 +1,6 @@
-package admin
+package entryheader
 
 import (
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -14,23 +13,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/naming"
 )
 
-// writeEntry answers a stored entry: what its metadata says in headers, the message or the batch as the body.
-func (a *messagesAPI) writeEntry(ctx context.Context, w http.ResponseWriter, name naming.TopicName, id serving.MessageID) error {
-	e, err := a.messages.ReadEntry(ctx, name, id.Ledger, id.Entry)
-	if err != nil {
-		return err
-	}
-	h := entryHeader(w.Header())
+// Add gives an answer the headers of an entry.
+func Add(to http.Header, id serving.MessageID, e *serving.StoredEntry) {
+	h := entryHeader(to)
 	h.add("Message-ID", fmt.Sprintf("%d:%d", id.Ledger, id.Entry))
-	h.addTimes(&e)
-	h.addFields(&e)
-	h.addLists(&e)
-	w.Header().Set("Content-Type", "application/octet-stream")
-	_, _ = w.Write(e.Body)
-	return nil
+	h.addTimes(e)
+	h.addFields(e)
+	h.addLists(e)
 }
 
 // entryHeader keeps Pulsar's spelling of the names, which the Java client compares.
@@ -60,13 +51,13 @@ func addOptional[T any](h entryHeader, name string, value *T) {
 
 func (h entryHeader) addTimes(e *serving.StoredEntry) {
 	md := e.Metadata
-	h.add("publish-time", date(int64(md.GetPublishTime())))
+	h.add("publish-time", Date(int64(md.GetPublishTime())))
 	for name, millis := range map[string]int64{
 		"event-time": int64(md.GetEventTime()), "deliver-at-time": md.GetDeliverAtTime(),
 		"Broker-Entry-METADATA-timestamp": int64(e.Broker.Timestamp),
 	} {
 		if millis != 0 {
-			h.add(name, date(millis))
+			h.add(name, Date(millis))
 		}
 	}
 }
@@ -138,7 +129,7 @@ func asciiJSON(properties map[string]string) string {
 	return out.String()
 }
 
-// date is how Pulsar writes times.
-func date(millis int64) string {
+// Date is how Pulsar writes times.
+func Date(millis int64) string {
 	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }
