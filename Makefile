@@ -292,6 +292,9 @@ campaign.migration: build ## move a real Pulsar by docs/operating/migrating.md; 
 campaign.kafka-migration: build ## move a real Kafka with a Flink job, and time the copy beside MirrorMaker 2; needs Maven and Java
 	$(INTEGRATION) -timeout 60m -v -run '^TestRealKafka$$' ./migration/kafka -bin ../../../$(BIN) -kafka.version 4.3.1 $(ARGS)
 
+campaign.functions: build ## functions and a sink on Pulsar's own worker, with TLS, tokens and kills; needs Maven and Java 21
+	$(INTEGRATION) -timeout 30m -v ./functions -bin ../../$(BIN) -functions.pulsar 5.0.1 $(ARGS)
+
 campaign.full-size: build ## the integration tests at their full sizes, which make test reduces
 	$(INTEGRATION) -p 1 -parallel 1 -timeout 60m -v . $(SUBJECTS) -full $(ARGS)
 

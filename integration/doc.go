@@ -3,6 +3,7 @@
 //   - admin, cli, cluster, messaging, migration, replication, scalable, scale, security, storage and telemetry hold the tests by
 //     subject.
 //   - serializers has programs with Confluent's serializers, for a test in kafka.
+//   - functions runs Pulsar's worker.
 //   - console drives the console in a browser.
 //   - compat compares with Pulsar, and with the data of older builds.
 //   - deploy tests containers, packages, the chart and the dashboards.

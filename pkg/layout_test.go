@@ -26,7 +26,7 @@ type rules struct {
 
 var layout = map[string]rules{
 	"broker": {
-		"scalable " +
+		"archive ledgerlist packages scalable " +
 			"access auth authz backup balancer catalog entrycache entryformat eventloop gate groupoffsets ingress ledger " +
 			"lifecycle managedledger metadata metastore naming ownership peerclients policy refusal replicator schema " +
 			"serving sharedlog stats sweep tiering topic tracing transactions txn versionedkey", true, true,
@@ -89,13 +89,16 @@ var layout = map[string]rules{
 	"messaging/layout":           {"naming", false, false},
 	"frontend/admin/scalableapi": {"layout naming scalable topicstats", false, false},
 
+	"broker/packages":            {"archive jobs ledger ledgerlist metadata metastore naming refusal sharedlog", false, true},
+	"cli/packages":               {"session units", false, false},
+	"frontend/admin/functions":   {"health packages textfile", false, false},
 	"frontend/admin/entryheader": {"serving", false, false},
 	"frontend/admin/schemajson":  {"protofile schema", false, false},
 
 	"broker/peerclients": {"metadata metastore", true, true},
 
 	"cli": {
-		"backups configs doctor groups manage messages migrate monitor policies regions rights segments session", false, false,
+		"backups configs doctor groups manage messages migrate monitor packages policies regions rights segments session", false, false,
 	},
 	"cli/backups":  {"adminclient session terminal units", false, true},
 	"cli/brokers":  {"adminclient client contexts naming session", false, false},
@@ -121,7 +124,7 @@ var layout = map[string]rules{
 	"cli/units":    {"", false, false},
 
 	"frontend/admin": {
-		"entryheader layout scalable scalableapi schemajson " +
+		"entryheader functions layout packages scalable scalableapi schemajson " +
 			"access accessapi acl auth authz backup balancer broker browse catalog checkup entryformat health inventory " +
 			"jobs kafkaadmin kafkagroups ledger lifecycle managedledger manifest naming offload origin overview ownership " +
 			"policy protofile quota refusal replication replicator restore roster schema scram selfreport serving stats " +

@@ -77,10 +77,12 @@ func (s *server) authenticationWarnings() (all []string) {
 	return all
 }
 
-// peerFiles prefers the certificate of AuthenticationTls to that of the brokerClient settings.
-func (s *server) peerFiles() certs.Options {
+func (s *server) peerFiles() certs.Options { return s.filesWith(s.credentials) }
+
+// filesWith prefers the certificate of AuthenticationTls to that of the brokerClient settings.
+func (s *server) filesWith(c auth.Client) certs.Options {
 	o := s.conf.TLS.Client.Options()
-	if c := s.credentials; c.CertFile != "" {
+	if c.CertFile != "" {
 		o.CertFile, o.KeyFile, o.DecodePair = c.CertFile, c.KeyFile, nil
 	}
 	return o

@@ -123,6 +123,9 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if err := s.openTLS(); err != nil {
 		return err
 	}
+	if err := s.openWorker(); err != nil {
+		return err
+	}
 	s.peers.Transport = s.uuid.Transport(s.peers.Transport)
 	s.members.CheckForStrangers(s.peers.Transport, s.conf.CallsByTLS(), s.log)
 	s.addCredentials(s.members.Brokers)
@@ -213,6 +216,7 @@ func (s *server) adminOptions() admin.Options {
 		Roster:  s.roster,
 		Daemon:  checkup.Daemon{Report: s.report, Bookies: s.client},
 		Client:  s.peers,
+		Worker:  s.conf.Worker,
 		PeerTLS: s.conf.CallsByTLS(),
 
 		Authenticator:       s.authenticator,

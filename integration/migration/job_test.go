@@ -387,11 +387,6 @@ func TestPlanNamesWhatIsInTheWay(t *testing.T) {
 	const orders = "/admin/v2/persistent/acme/shop/orders"
 	r.old.do(`PUT namespaces/acme/shop/offloadThreshold 1000`)
 	for _, c := range []struct{ path, answer, finding string }{
-		{
-			"/admin/v3/functions/acme/shop", `["enrich"]`,
-			"note: Geminga runs no functions. Run them as programs of their own. (acme/shop/enrich)",
-		},
-		{"/admin/v3/sinks/acme/shop", `["to-s3"]`, "note: Geminga runs no connectors"},
 		{"", "", "note: The policy offloadThreshold is not copied"},
 		{orders + "/internalStats", `{"lastConfirmedEntry":"1:1","ledgers":[{"offloaded":true}]}`, "note: Offloaded ledgers"},
 		{
@@ -428,6 +423,14 @@ func TestPlanNamesWhatIsInTheWay(t *testing.T) {
 	r.refuses(copyAll, migration.ErrBlocked, "--link-to-geminga")
 	r.options.ToGeminga.Needed, r.options.Only = false, []string{"acme/shp"}
 	r.refuses(copyAll, migration.ErrNoSuch, "acme/shp")
+	r.locked(func() {
+		r.answers = map[string]string{
+			"/admin/v3/functions/acme/shop": `["enrich"]`, "/admin/v3/functions/acme/shop/enrich": `{"runtime":"GO"}`,
+			"/admin/v3/sinks/acme/shop": `["to-s3"]`, "/admin/v3/sinks/acme/shop/to-s3": `{"archive":"builtin://s3"}`,
+		}
+	})
+	testkit.WantLine(t, r.cli(r.fresh, 0, "migrate", "plan", "--from", r.web[r.old]), "(acme/shop/enrich, acme/shop/to-s3)",
+		"--go ./function-acme_shop_enrich.bin\n", "sinks create --sink-config-file ./sink-acme_shop_to-s3.json\n")
 	r.fresh.do("PUT persistent/acme/shop/orders/partitions 2")
 	testkit.WantLine(t, r.cli(r.fresh, 6, "migrate", "plan", "--from", r.web[r.old]),
 		"blocker: Geminga has a topic of the same name with other partitions")

@@ -9,6 +9,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/packages"
 	"geminga/pkg/broker/peerclients"
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/scalable"
@@ -17,6 +18,8 @@ import (
 	"geminga/pkg/broker/sweep"
 	"geminga/pkg/broker/tiering"
 	"geminga/pkg/broker/transactions"
+	"geminga/pkg/messaging/archive"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/schema"
@@ -38,6 +41,10 @@ func (s *Server) assemble() (err error) {
 		return err
 	}
 	s.Catalog = catalog.New(s.catalogOptions(calls.SchemaCall), s.Metadata, s.Lifecycle)
+	s.Packages = packages.New(o.Packages, packages.Env{
+		Metadata: s.Metadata, Bookies: s.Bookies, WhileExists: s.Catalog.Namespaces.WhileExists,
+		Source: func(l ledgerlist.Ledger) archive.Source { return tiering.SourceOf(s.Bookies, s.Stores, l) },
+	})
 	if o.Authenticator != nil {
 		o.Authenticator.AcceptUsers(s.Catalog.Access)
 	}
@@ -123,6 +130,7 @@ func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 		Loaded:             func() []string { return s.Topics.Names() },
 		SettingsAsPolicies: func() policy.Policies { return s.Topics.OptionsAsPolicies() },
 		DeleteScalable:     func(ctx context.Context, name naming.TopicName) error { return s.Scalable.Delete(ctx, name, true) },
+		DeletePackages:     func(ctx context.Context, ns naming.NamespaceName) error { return s.Packages.DeleteNamespace(ctx, ns) },
 		LoadedElsewhere: func(ctx context.Context, ns naming.NamespaceName) []string {
 			return s.Owners.Brokers.NonPersistentTopics(ctx, ns)
 		},

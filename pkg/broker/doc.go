@@ -13,6 +13,7 @@
 //	roster      which brokers have left in order, and which are missing
 //	groupoffsets  brings the offsets of Kafka's groups from their coordinators to the topics' owners
 //	tiering     the object stores, and uploads to them
+//	packages    the code of functions and connectors
 //	serving     open topics; admits producers and consumers; applies policies
 //	scalable    the graphs, subscriptions and groups of scalable topics
 //	gateway     a client inside the broker, for the front ends that serve any topic

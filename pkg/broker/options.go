@@ -22,6 +22,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/packages"
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
@@ -105,6 +106,7 @@ type Options struct {
 	Replication  replicator.Options
 	Transactions transactions.Options
 	Scalable     scalable.Options
+	Packages     packages.Options
 	Tiering      tiering.Options
 	Backup       backup.Options
 

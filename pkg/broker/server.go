@@ -16,6 +16,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/packages"
 	"geminga/pkg/broker/peerclients"
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/scalable"
@@ -42,6 +43,7 @@ type Core struct {
 	Stats     *stats.Stats
 	Settings  *DynamicConfig
 
+	Packages     *packages.Store
 	Scalable     *scalable.Service
 	Replicators  *replicator.Manager
 	PeerClients  *peerclients.Table
@@ -96,6 +98,7 @@ func (s *Server) start() {
 	s.background.Go(s.Topics.Maintain)
 	s.background.Go(func() { s.Sweeper.Run(ctx) })
 	s.background.Go(func() { s.Owners.Listeners.StoreListeners(ctx) })
+	s.background.Go(func() { s.Packages.Run(ctx) })
 	if s.Transactions != nil {
 		s.background.Go(s.Transactions.Run)
 	}

@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/cli/messages"
 	"geminga/pkg/cli/migrate"
 	"geminga/pkg/cli/monitor"
+	"geminga/pkg/cli/packages"
 	"geminga/pkg/cli/policies"
 	"geminga/pkg/cli/regions"
 	"geminga/pkg/cli/rights"
@@ -55,7 +56,7 @@ func newRoot(s *session.Session) *cobra.Command {
 	}{
 		{"Messages:", []*cobra.Command{messages.Produce(s), messages.Consume(s), messages.Tail(s)}},
 		{"Managing:", []*cobra.Command{manage.Topics(s), manage.Subscriptions(s), groups.Command(s), segments.Command(s),
-			manage.Schemas(s), policies.Command(s), configs.Command(s), manage.Namespaces(s), manage.Tenants(s)}},
+			manage.Schemas(s), policies.Command(s), configs.Command(s), packages.Command(s), manage.Namespaces(s), manage.Tenants(s)}},
 		{"Access:", []*cobra.Command{manage.Permissions(s), rights.ACLs(s), rights.Users(s), rights.Quotas(s)}},
 		{"Clusters:",
 			[]*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), regions.Clusters(s), regions.Replication(s),

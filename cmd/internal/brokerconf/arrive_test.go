@@ -23,7 +23,7 @@ func TestSettingsArrive(t *testing.T) {
 		"managedLedgerOffloadDriver", "managedLedgerOffloadBucket", "fileSystemURI", "s3ManagedLedgerOffloadBucket",
 		"s3ManagedLedgerOffloadRegion", "s3ManagedLedgerOffloadServiceEndpoint", "s3ManagedLedgerOffloadCredentialId",
 		"s3ManagedLedgerOffloadCredentialSecret", "objectStoreCloudRoleEnabled", "objectStores", "objectStoreCacheSizeMB",
-		"backupRetentionHours", "schemaRegistryTlsEnabled",
+		"backupRetentionHours", "schemaRegistryTlsEnabled", "functionWorkerWebServiceURL", "functionsAllowTenantCode",
 	}
 	others := map[string]string{ // than the default, where it is neither a number nor a truth
 		"allowAutoTopicCreationType": "partitioned", "brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up",
@@ -40,6 +40,7 @@ func TestSettingsArrive(t *testing.T) {
 		"kafkaListeners":          "PLAINTEXT://:7", "kafkaAdvertisedListeners": "PLAINTEXT://b:7", "kafkaProtocolMap": "IN:SSL",
 		"advertisedListeners": "outside:pulsar://127.0.0.9:1", "bindAddresses": "outside:pulsar://127.0.0.9:1",
 		"objectStores": "a=file:///a", "backupStore": "a", "schemaRegistryPort": "7", "schemaRegistryTlsEnabled": "true",
+		"functionWorkerWebServiceURL": "http://worker:6750",
 	}
 	const listener = "--set=advertisedListeners=outside:pulsar://127.0.0.8:1" // for bindAddresses
 	tlsFiles := "--set=tlsCertificateFilePath=c --set=tlsKeyFilePath=k --set=tlsTrustCertsFilePath=t"

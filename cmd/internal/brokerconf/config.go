@@ -15,6 +15,7 @@ import (
 	"geminga/cmd/internal/daemon"
 	"geminga/cmd/internal/settings"
 	"geminga/pkg/broker"
+	"geminga/pkg/frontend/admin/functions"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/naming"
@@ -46,6 +47,7 @@ type Config struct {
 	Kafka          kafkaSettings
 	registry       registrySettings
 	WebSocket      webSocketSettings
+	Worker         functions.Worker
 
 	advertised                     string
 	port, webPort                  int
@@ -95,6 +97,7 @@ func (c *Config) register() *settings.Set {
 	c.registerCompaction(s)
 	c.registerTransactions(s)
 	c.registerScalable(s)
+	c.registerFunctions(s)
 	c.backlog.register(s, &c.Options.Topic)
 	c.registerSchemas(s)
 	c.registry.register(s)
@@ -218,7 +221,7 @@ func (c *Config) check() error {
 	if err := settings.CheckAdvertised(c.advertised); err != nil {
 		return err
 	}
-	if err := errors.Join(c.checkTLS(), c.checkBinds(), c.Links.Check(), c.checkStores()); err != nil {
+	if err := errors.Join(c.checkTLS(), c.checkBinds(), c.Links.Check(), c.checkStores(), c.checkFunctions()); err != nil {
 		return err
 	}
 	if _, err := c.OriginGuard(); err != nil {

@@ -150,6 +150,15 @@ func (n *Namespaces) usableNamespace(ctx context.Context, ns naming.NamespaceNam
 	return r, err
 }
 
+// WhileExists returns the condition that a namespace exists, and that no deletion of it has begun.
+func (n *Namespaces) WhileExists(ctx context.Context, ns naming.NamespaceName) (metadata.Txn, error) {
+	r, err := n.existingNamespace(ctx, ns)
+	if err != nil || r.deleting() {
+		return metadata.Txn{}, fmt.Errorf("namespace %s: %w", ns, cmp.Or(err, errDeleting))
+	}
+	return metadata.Txn{}.If(namespaceKey(ns), r.version), nil
+}
+
 // useNamespace is called before a topic is created. It creates the namespace, if that is needed and allowed. It returns the
 // condition under which the topic may be stored: that no deletion of the namespace has begun.
 func (n *Namespaces) useNamespace(ctx context.Context, ns naming.NamespaceName) (metadata.Txn, error) {

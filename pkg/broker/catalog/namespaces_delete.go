@@ -58,6 +58,11 @@ func (n *Namespaces) deleteMarked(ctx context.Context, ns naming.NamespaceName) 
 	if err := cmp.Or(err, n.checkEmpty(ctx, ns)); err != nil {
 		return err
 	}
+	if deletePackages := n.config.opts.DeletePackages; deletePackages != nil {
+		if err := deletePackages(ctx, ns); err != nil {
+			return err
+		}
+	}
 	if err := n.schemas.Bridge.TopicsDeleted(ctx, ns.String()); err != nil {
 		return err
 	}

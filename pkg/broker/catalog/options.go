@@ -44,6 +44,8 @@ type Options struct {
 	CheckOffload func(policy.Offload) error
 	// DeleteScalable deletes a scalable topic by force.
 	DeleteScalable func(context.Context, naming.TopicName) error
+	// DeletePackages deletes those of a namespace. It may be nil.
+	DeletePackages func(context.Context, naming.NamespaceName) error
 }
 
 // New builds each part from those before it.

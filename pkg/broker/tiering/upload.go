@@ -8,14 +8,21 @@ import (
 
 	"geminga/pkg/messaging/archive"
 	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
 )
 
 // Source reads a ledger from the bookies, or from its store if they do not have it.
-func (s *Stores) Source(l ledgerlist.Ledger) archive.Source {
+func (s *Stores) Source(l ledgerlist.Ledger) archive.Source { return SourceOf(s.env.Bookies, s, l) }
+
+// SourceOf is Stores.Source for a broker whose stores may be nil.
+func SourceOf(bookies sharedlog.Bookies, s *Stores, l ledgerlist.Ledger) archive.Source {
 	return func(ctx context.Context, first ledger.EntryID, max ledger.Limits) ([]ledger.Entry, error) {
 		if err := context.Cause(ctx); err != nil {
 			return nil, err
+		}
+		if s == nil && !l.OnBookies() {
+			return nil, ErrNoStores
 		}
 		var entries []ledger.Entry
 		var settled atomic.Bool // by the answer, or by giving up
@@ -30,7 +37,7 @@ func (s *Stores) Source(l ledgerlist.Ledger) archive.Source {
 		}
 		defer context.AfterFunc(ctx, func() { done(nil, context.Cause(ctx)) })()
 		if l.OnBookies() {
-			s.env.Bookies.Read(l.Ref(), first, ledger.EntryID(l.Entries-1), max, done)
+			bookies.Read(l.Ref(), first, ledger.EntryID(l.Entries-1), max, done)
 		} else {
 			s.Archive.Read([]ledgerlist.Ledger{l}, first, max, done)
 		}

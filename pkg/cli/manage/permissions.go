@@ -25,7 +25,7 @@ func Permissions(s *session.Session) *cobra.Command {
 		if len(args) < 2 {
 			return names(cmd, args, typed)
 		}
-		return []string{"produce", "consume"}, cobra.ShellCompDirectiveNoFileComp
+		return knownActions(), cobra.ShellCompDirectiveNoFileComp
 	}
 	return session.Group("permissions", "Say which roles may produce and consume",
 		s.AdminCommand("list TOPIC|NAMESPACE", "List what roles may do", listPermissions),
@@ -87,16 +87,25 @@ func listPermissions(ctx context.Context, c session.Call) error {
 	})
 }
 
+func knownActions() []string {
+	return []string{"produce", "consume", "functions", "sources", "sinks", "packages"}
+}
+
 func grantActions(ctx context.Context, c session.Call) error {
 	role, actions := c.Args[1], strings.Split(strings.Join(c.Args[2:], ","), ",")
 	for _, action := range actions {
-		if action != "produce" && action != "consume" {
-			return session.Invalidf("%q is no action: there are produce and consume", action)
+		if !slices.Contains(knownActions(), action) {
+			return session.Invalidf("%q is no action: there are produce and consume, and on a namespace also functions, sources, "+
+				"sinks and packages", action)
 		}
 	}
 	scope, all, inherited, err := grants(ctx, c)
 	if err != nil {
 		return err
+	}
+	ofCode := func(action string) bool { return action != "produce" && action != "consume" }
+	if scope.Topic != nil && slices.ContainsFunc(actions, ofCode) {
+		return session.Invalidf("only produce and consume can be granted on a topic")
 	}
 	// A grant replaces the role's actions. What the namespace grants is not copied to the topic, where it would outlive its
 	// revocation.
@@ -104,7 +113,13 @@ func grantActions(ctx context.Context, c session.Call) error {
 	if err := c.Admin.Grant(ctx, scope, role, union(own, actions)); err != nil {
 		return hintOfTopic(err)
 	}
-	return c.Done("%s may %s on %s.", role, strings.Join(union(all[role], actions), " and "), session.Short(scope.String()))
+	granted := union(all[role], actions)
+	for i, action := range granted {
+		if ofCode(action) {
+			granted[i] = "manage " + action
+		}
+	}
+	return c.Done("%s may %s on %s.", role, strings.Join(granted, " and "), session.Short(scope.String()))
 }
 
 func revokeRole(ctx context.Context, c session.Call) error {

@@ -24,6 +24,16 @@ func printPlan(out *terminal.Stream, plan migration.Plan) {
 		"NAMESPACE", ">TOPICS", ">PARTITIONS", ">SUBSCRIPTIONS", ">SCHEMAS", ">POLICIES", ">PERMISSIONS", ">ENTRIES", ">STORED",
 	}, rows)
 	printFindings(out, plan.Findings)
+	for _, f := range plan.Functions {
+		out.Line("")
+		out.Line("# The %s %s. $PULSAR and $GEMINGA are the admin URLs.", f.Kind, terminal.Escape(f.Name, ""))
+		for i, command := range f.Commands {
+			if i < len(f.Commands)-1 {
+				command += " &&"
+			}
+			out.Line("%s", terminal.Escape(command, ""))
+		}
+	}
 }
 
 func printFindings(out *terminal.Stream, findings migration.Findings) {

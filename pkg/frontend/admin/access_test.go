@@ -24,7 +24,8 @@ func TestNoRouteLeadsRoundADenial(t *testing.T) {
 		for _, r := range s.routes {
 			changesAll := strings.HasPrefix(r.path, pathNamespace+"/") && r.method != "GET" ||
 				strings.Contains(r.path, "{tenant}") && r.method == "DELETE"
-			if r.needs == anybody || !changesAll && !strings.Contains(r.path, "{topic}") {
+			ofCode := strings.HasPrefix(r.path, pathV3) && !strings.Contains(r.path, "{topic}") // TestWhoReachesTheWorker has those
+			if r.needs == anybody || ofCode || !changesAll && !strings.Contains(r.path, "{topic}") {
 				continue
 			}
 			w := g.call("admin", strings.Replace(r.method, "*", "PATCH", 1), others.ReplaceAllString(names.Replace(r.path), "1"), "")

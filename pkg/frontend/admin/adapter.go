@@ -33,6 +33,15 @@ func (a *adapter) broker(serve func(http.ResponseWriter, *http.Request) error) h
 	}
 }
 
+// transfer is broker for a request that sets its own deadline.
+func (a *adapter) transfer(serve func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if err := serve(w, r); err != nil {
+			fail(a.log, w, r, err)
+		}
+	}
+}
+
 // namespace serves a request about one namespace.
 func (a *adapter) namespace(serve func(naming.NamespaceName, http.ResponseWriter, *http.Request) error) http.HandlerFunc {
 	return a.broker(func(w http.ResponseWriter, r *http.Request) error {

@@ -27,7 +27,7 @@ type guardedPort struct {
 }
 
 // newGuardedPort serves a real broker with the topic acme/n/t. The stranger is the admin of another tenant.
-func newGuardedPort(t *testing.T) *guardedPort {
+func newGuardedPort(t *testing.T, changes ...func(*Options)) *guardedPort {
 	client := memoryBookies(t).Client()
 	a, bad := auth.New(auth.Options{Providers: []auth.Provider{authtest.RoleAsToken{}}})
 	s, err := broker.Open(t.Context(), broker.Options{
@@ -40,6 +40,10 @@ func newGuardedPort(t *testing.T) *guardedPort {
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
 	g, o := &guardedPort{t: t}, optionsFor(BrokerOf(s))
 	o.Authenticator, o.AuthenticateMetrics, o.Pprof, o.Logger = a, true, true, slog.New(slog.NewTextHandler(&g.log, nil))
+	o.Worker.AllowTenantCode = true
+	for _, change := range changes {
+		change(&o)
+	}
 	o.Status = func(context.Context) (any, error) { return "fine", nil }
 	g.h = newHandler(t, o)
 	g.run(`
@@ -91,6 +95,7 @@ func TestEveryRouteAsEveryRole(t *testing.T) {
 		anybody:       "stranger consumer producer admin root", mayLookUp: "consumer producer admin root",
 		mayProduce: "producer admin root",
 		mayConsume: "consumer admin root", mayConsumeAll: "consumer admin root", tenantAdmin: "admin root", superuser: "root",
+		authz.Functions: "admin root", authz.Sources: "admin root", authz.Sinks: "admin root", authz.Packages: "admin root",
 	}
 	names := strings.NewReplacer(anyDomain, "persistent", "{tenant}", "acme", "{namespace}", "n", "{topic}", "t")
 	others := regexp.MustCompile(`\{\w+\}|\*`)

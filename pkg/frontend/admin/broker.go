@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/packages"
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
@@ -43,6 +44,7 @@ type Broker struct {
 	AllPolicies  *catalog.Policies
 	Replicators  *replicator.Manager
 	Scalable     *scalable.Service
+	Packages     *packages.Store
 	Standalone   bool
 
 	Transactions      *transactions.Service // nil: they are off
@@ -78,7 +80,7 @@ func BrokerOf(server *broker.Server) *Broker {
 		Schemas: c.Schemas, Catalog: c, TopicLists: c.Lists, ForceDeleter: c.ForceDeleter, AllTopics: c.Lists, AllTenants: c.Tenants,
 		Access: c.Access, Brokers: o.Brokers, Lookups: o.Lookups, Listeners: o.Listeners,
 		Topics: t.Admin, Subscriptions: t.Subscriptions, Messages: t.Messages,
-		Replicators: server.Replicators, AllPolicies: c.Policies, Scalable: server.Scalable,
+		Replicators: server.Replicators, AllPolicies: c.Policies, Scalable: server.Scalable, Packages: server.Packages,
 		Bundles: server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings,
 		Standalone:   server.Options.Standalone,
 		Transactions: server.Transactions, TopicTransactions: t,

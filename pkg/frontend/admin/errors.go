@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/packages"
 	"geminga/pkg/broker/roster"
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
@@ -25,6 +26,7 @@ import (
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/frontend/admin/browse"
+	"geminga/pkg/frontend/admin/functions"
 	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/layout"
@@ -58,6 +60,14 @@ var statusTable = []struct {
 }{
 	{textfile.ErrEncoding, http.StatusBadRequest},
 	{authz.ErrDenied, http.StatusForbidden},
+	{packages.ErrBadName, http.StatusPreconditionFailed},
+	{packages.ErrNotFound, http.StatusNotFound},
+	{packages.ErrExists, http.StatusConflict},
+	{packages.ErrEmpty, http.StatusBadRequest},
+	{packages.ErrTooLarge, http.StatusRequestEntityTooLarge},
+	{functions.ErrBadRequest, http.StatusBadRequest},
+	{functions.ErrNoWorker, http.StatusNotImplemented},
+	{functions.ErrUnreachable, http.StatusServiceUnavailable},
 	{acl.ErrInvalid, http.StatusBadRequest},
 	{quota.ErrInvalid, http.StatusBadRequest},
 	{scram.ErrUnacceptable, http.StatusBadRequest},

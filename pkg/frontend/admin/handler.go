@@ -18,13 +18,18 @@ type handler struct {
 	others *health.Handler // the paths that every daemon has
 	rest   router          // Pulsar's paths
 	guard  *guard
+
+	maxStreamedBody int64 // the largest package, with its form
 }
 
 // New makes the handler for health.Serve.
 func New(o Options) (_ http.Handler, err error) {
 	o.EnsureDefaults()
 	o.Client = cmp.Or(o.Client, http.DefaultClient)
-	h := &handler{opts: &o, guard: newGuard(&o)}
+	h := &handler{opts: &o, guard: newGuard(&o), maxStreamedBody: 16 * maxBody}
+	if b := o.Broker; b.Packages != nil {
+		h.maxStreamedBody += b.Packages.MaxBytes()
+	}
 	h.others, err = health.NewHandler(o.Options, func(serve http.HandlerFunc) http.HandlerFunc {
 		return h.guard.require(superuser, serve)
 	})
@@ -97,9 +102,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		strings.HasPrefix(r.URL.Path, pathACLs) {
 		limit = maxKafkaBody
 	}
+	streamed := hasStreamedBody(r.URL.Path)
+	if streamed {
+		limit = h.maxStreamedBody
+	}
 	body := http.MaxBytesReader(w, r.Body, limit)
 	r = withBody(r, &textfile.Body{ReadCloser: body})
-	if r.URL.Path == transactions.CallsPath { // its body is binary
+	if streamed || r.URL.Path == transactions.CallsPath { // its body is binary
 		r.Body = body
 	}
 	normalize(r.URL)

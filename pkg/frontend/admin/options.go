@@ -6,6 +6,7 @@ import (
 
 	"geminga/pkg/broker/roster"
 	"geminga/pkg/frontend/admin/checkup"
+	"geminga/pkg/frontend/admin/functions"
 	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/security/auth"
@@ -23,6 +24,8 @@ type Options struct {
 
 	Client  *http.Client // for requests to other brokers; nil: http.DefaultClient
 	PeerTLS bool         // those requests never use plain HTTP
+
+	Worker functions.Worker
 
 	Storage func() overview.Storage // nil: the overview shows no bookies
 	Roster  *roster.Roster          // nil: there are no other brokers

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"geminga/pkg/frontend/admin/functions"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/security/authz"
 )
@@ -80,6 +81,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	txns := &transactionsAPI{adapt, owners, g, b.Transactions, b.TopicTransactions}
 
 	stores := &storesAPI{adapt, b.Offloader, b.Backups}
+	code := &functionsAPI{adapt, g, o.Worker, functions.Packages{Store: b.Packages}}
 	return []section{
 		{"Clusters", clusters.clusterRoutes()},
 		{"Brokers", brokers.brokerRoutes()},
@@ -104,6 +106,8 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Statistics", stats.statsRoutes()},
 		{"Schemas", schemas.schemaRoutes()},
 		{"Transactions", txns.transactionRoutes()},
+		{"Packages", code.packageRoutes()},
+		{"Functions and connectors, passed on to the worker", code.workerRoutes()},
 		{
 			"Beyond Pulsar", slices.Concat(session.sessionRoutes(), survey.surveyRoutes(), browsing.browseRoutes(),
 				policies.levelRoutes()),

@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,6 +18,7 @@ type Plan struct {
 	ToPulsar   string          `json:"toPulsar"`
 	Namespaces []NamespacePlan `json:"namespaces"`
 	Findings   Findings        `json:"findings"`
+	Functions  []FunctionPlan  `json:"functions,omitempty"`
 }
 
 // NamespacePlan counts what a namespace has.
@@ -63,7 +65,7 @@ func (j *Job) plan(ctx context.Context) (s *survey, plan Plan, err error) {
 		plan.Namespaces = append(plan.Namespaces, countNamespace(ns, values))
 		c.checkConflicts(ns)
 		c.checkNamespace(ns, values)
-		if err := j.findServices(ctx, ns, &plan.Findings); err != nil {
+		if err := cmp.Or(j.findScalableTopics(ctx, ns, &plan.Findings), j.findFunctions(ctx, ns, &plan)); err != nil {
 			return nil, plan, err
 		}
 	}
@@ -128,29 +130,14 @@ func (j *Job) planRegistration(ctx context.Context, c *cluster, flag string, fou
 	return r.address(), nil
 }
 
-// findServices asks for what runs inside Pulsar.
-func (j *Job) findServices(ctx context.Context, ns *namespace, found *Findings) error {
-	const connectors = "Geminga runs no connectors. Run them as programs of their own."
-	for _, s := range []struct {
-		service
-		level Level
-		text  string
-	}{
-		{functions, Note, "Geminga runs no functions. Run them as programs of their own."},
-		{sources, Note, connectors},
-		{sinks, Note, connectors},
-		{scalableTopics, Gap, "Scalable topics cannot be replicated, so they are not copied."},
-	} {
-		names, err := j.pulsar.running(ctx, s.service, ns.name)
-		if err != nil {
-			return err
+// findScalableTopics names what no replicator can copy.
+func (j *Job) findScalableTopics(ctx context.Context, ns *namespace, found *Findings) error {
+	names, err := j.pulsar.running(ctx, scalableTopics, ns.name)
+	for _, name := range names {
+		if !strings.Contains(name, "/") {
+			name = ns.String() + "/" + name
 		}
-		for _, name := range names {
-			if !strings.Contains(name, "/") {
-				name = ns.String() + "/" + name
-			}
-			found.Add(s.level, s.text, name)
-		}
+		found.Add(Gap, "Scalable topics cannot be replicated, so they are not copied.", name)
 	}
-	return nil
+	return err
 }

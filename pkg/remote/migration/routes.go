@@ -65,9 +65,4 @@ func settingPlace(name string) place { return place{Path: root + "/brokers/confi
 // service is something that runs inside Pulsar. Its value is the route that lists those of a namespace.
 type service string
 
-const (
-	functions      service = "/admin/v3/functions/"
-	sources        service = "/admin/v3/sources/"
-	sinks          service = "/admin/v3/sinks/"
-	scalableTopics service = root + "/scalable/"
-)
+const scalableTopics service = root + "/scalable/"

@@ -10,12 +10,18 @@ import (
 // a redirect either, unless isBroker knows the request's scheme://host:port. A refusal of the credentials becomes an error:
 // passed on as 401, it would blame the user whose request the broker is serving.
 func (c Client) Transport(base http.RoundTripper, isBroker func(origin string) bool) http.RoundTripper {
-	return &transport{c, base, isBroker}
+	return &transport{c, base, "broker", isBroker}
+}
+
+// WorkerTransport is Transport for the workers of functions. The one that is configured names the others in its redirects.
+func (c Client) WorkerTransport(base http.RoundTripper) http.RoundTripper {
+	return &transport{c, base, "worker", func(string) bool { return true }}
 }
 
 type transport struct {
 	Client
 	base     http.RoundTripper
+	peer     string // what errors call the other side
 	isBroker func(string) bool
 }
 
@@ -33,14 +39,14 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	resp.Body.Close()
 	if t.method == "" {
-		return nil, errors.New(
-			"that broker wants credentials of this one: set brokerClientAuthenticationPlugin and brokerClientAuthenticationParameters")
+		return nil, fmt.Errorf("that %s wants credentials of this broker: set brokerClientAuthenticationPlugin and "+
+			"brokerClientAuthenticationParameters", t.peer)
 	}
 	if t.forget != nil {
 		t.forget()
 	}
-	return nil, fmt.Errorf("that broker answers this one with %d: brokerClientAuthenticationParameters must be valid credentials "+
-		"of a role in superUserRoles", resp.StatusCode)
+	return nil, fmt.Errorf("that %s answers this broker with %d: brokerClientAuthenticationParameters must be valid credentials "+
+		"of a role in superUserRoles", t.peer, resp.StatusCode)
 }
 
 func (t *transport) addCredentials(r *http.Request) error {

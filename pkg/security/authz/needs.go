@@ -16,6 +16,12 @@ const (
 	Replicate       Need = "tenant admin or replicator" // a role in Rules.Replicators that may produce
 	TenantAdmin     Need = "tenant admin"
 	Superuser       Need = "superuser"
+
+	// These are granted on a namespace. ACLs say nothing about them.
+	Functions Need = "functions"
+	Sources   Need = "sources"
+	Sinks     Need = "sinks"
+	Packages  Need = "packages"
 )
 
 // The needs that only ACLs tell apart. meaningTable says what else meets them.
@@ -71,6 +77,11 @@ var meaningTable = map[Need]meaning{
 	ConsumeReserved: {grant: ConsumeReserved, resource: acl.Topic, operation: acl.Read, onlyDeny: true},
 	Replicate:       {grant: Replicate, resource: acl.Topic, operation: acl.Write, onlyDeny: true},
 	TenantAdmin:     {grant: TenantAdmin, resource: acl.Topic, operation: acl.AlterConfigs, onlyDeny: true},
+
+	Functions: {grant: Functions},
+	Sources:   {grant: Sources},
+	Sinks:     {grant: Sinks},
+	Packages:  {grant: Packages},
 
 	CreateTopic:     {grant: TenantAdmin, resource: acl.Topic, operation: acl.Create, orCluster: acl.Create},
 	CreateByUse:     {grant: Lookup, resource: acl.Topic, operation: acl.Create, orCluster: acl.Create},

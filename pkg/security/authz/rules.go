@@ -102,12 +102,22 @@ func (q *question) decide() Decision {
 		return Decision{rule: "the role is in superUserRoles"}
 	case q.Need == AnyRole, q.Need == Lookup && q.Topic != nil && q.Topic.IsOfCoordinators(): // any role may have transactions
 		return Decision{rule: "any role may"}
+	case slices.Contains([]Need{Functions, Sources, Sinks, Packages}, q.Need):
+		return q.onCode()
 	case q.resource == 0:
 		return q.deny("is not in superUserRoles")
 	case q.resource == acl.Topic:
 		return q.onTopics()
 	}
 	return q.onOthers()
+}
+
+// onCode decides about the functions, connectors or packages of a namespace.
+func (q *question) onCode() Decision {
+	if q.isTenantAdmin() || q.lists(q.stored.Namespace.Roles, q.grant) {
+		return Decision{rule: "the role is an admin of the tenant, or has a grant on the namespace"}
+	}
+	return q.deny("has not been granted the action %s on the namespace %s", q.grant, q.Namespace)
 }
 
 // onTopics decides about a topic, a namespace or a tenant.

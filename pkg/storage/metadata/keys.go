@@ -34,6 +34,8 @@ import (
 //	/registry/…                                       the schemas of Kafka's clients; see package subjects
 //	/kafka/nodes/<broker>                             its node id and the addresses of its Kafka listeners
 //	/access/…                                         ACLs, users and quotas; see package access
+//	/packages/<tenant>/<namespace>/<type>/<name>/<version>   a list of one ledger, which has the code of a function
+//	/packageuploads/<ledger>                          the ledger of a package that is not complete yet
 //	/leftovers/<ledger>                               ledgers of a deleted topic that are still to be deleted
 //	/listeners/<service URL>                          a broker's advertisedListeners: their service URLs by name
 //	/load/brokers/<broker>                            its load as a whole; all brokers watch these
@@ -86,6 +88,9 @@ const (
 	SchemasPrefix        = "/schemas/"
 	SchemaVersionsPrefix = "/schemaversions/"
 	SchemaIndexPrefix    = "/schemaindex/"
+
+	PackagesPrefix       = "/packages/"
+	PackageUploadsPrefix = "/packageuploads/"
 
 	AccessPrefix = "/access/"
 	ACLsPrefix   = AccessPrefix + "acls/"
@@ -247,6 +252,14 @@ func SchemaFingerprintPrefix(series string) string { return join(SchemaIndexPref
 func LeftoversKey(first ledger.ID) string {
 	return LeftoversPrefix + strconv.FormatUint(uint64(first), 10)
 }
+
+// PackageKey is the key of one version of a package.
+func PackageKey(tenant, namespace, kind, name, version string) string {
+	return join(PackagesPrefix, tenant, namespace, kind, name, version)
+}
+
+// PackagePrefix is the prefix of the PackageKeys that begin with some of those parts.
+func PackagePrefix(parts ...string) string { return join(PackagesPrefix, parts...) + "/" }
 
 // ListenersKey is the key of a broker's advertised listeners.
 func ListenersKey(serviceURL string) string { return "/listeners/" + Escape(serviceURL) }

@@ -54,7 +54,7 @@ func (c *Cutter) Take(ctx context.Context) (_ *Cut, err error) {
 		func() { k.groups, err = c.closedLists(ctx, k.before, metadata.GroupLogsPrefix) },
 		func() { k.cursors, err = c.cursorEnds(ctx, k.before) },
 		func() { k.after, err = ReadMetadata(ctx, c.Metadata) },
-		func() { k.topics, err = c.closedLists(ctx, k.after, metadata.TopicsPrefix) },
+		func() { k.topics, err = c.closedLists(ctx, k.after, metadata.TopicsPrefix, metadata.PackagesPrefix) },
 		func() { err = c.checkUndecided(ctx, k.coordinators) },
 		func() { err = checkUntrimmed(k.before, k.topics, k.after) },
 	}

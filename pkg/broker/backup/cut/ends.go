@@ -44,9 +44,9 @@ func ChangedIfGone(err error) error {
 	return err
 }
 
-// closedLists returns the lists below a prefix with their open ledgers closed at the entries that those have now.
-func (c *Cutter) closedLists(ctx context.Context, m Metadata, prefix string) (map[string]*ledgerlist.Info, error) {
-	lists, err := m.Lists(prefix)
+// closedLists returns the lists below some prefixes with their open ledgers closed at the entries that those have now.
+func (c *Cutter) closedLists(ctx context.Context, m Metadata, prefixes ...string) (map[string]*ledgerlist.Info, error) {
+	lists, err := m.Lists(prefixes...)
 	if err != nil {
 		return nil, err
 	}

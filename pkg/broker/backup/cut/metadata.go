@@ -49,7 +49,7 @@ func ReadMetadata(ctx context.Context, meta *metastore.Store) (Metadata, error) 
 
 // ListPrefixes begin the keys whose values are lists of ledgers.
 func ListPrefixes() []string {
-	return []string{metadata.TopicsPrefix, metadata.GroupLogsPrefix, metadata.TransactionLogsPrefix}
+	return []string{metadata.TopicsPrefix, metadata.PackagesPrefix, metadata.GroupLogsPrefix, metadata.TransactionLogsPrefix}
 }
 
 // Lists decodes the lists of ledgers below some prefixes, with their pages.
@@ -87,7 +87,7 @@ func isRecord(key string) bool {
 	ofMachines := key == metadata.ClusterKey || key == metadata.UUIDKey || hasPrefix(key,
 		"/counters/", "/listeners/", "/load/", metadata.BookiesPrefix, metadata.BookieModesPrefix, metadata.GroupsPrefix,
 		metadata.OwnersPrefix, metadata.KafkaNodesPrefix, metadata.LeftoversPrefix, metadata.PeerClientsPrefix,
-		metadata.RosterPrefix, metadata.StoresPrefix, metadata.BackupPrefix)
+		metadata.RosterPrefix, metadata.StoresPrefix, metadata.BackupPrefix, metadata.PackageUploadsPrefix)
 	takenApart := hasPrefix(key, ListPrefixes()...) ||
 		hasPrefix(key, metadata.LedgerPagesPrefix, metadata.CursorsPrefix, groupoffsets.Prefix)
 	return !ofMachines && !takenApart

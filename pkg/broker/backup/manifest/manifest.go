@@ -60,7 +60,7 @@ func (s *Summary) key(suffix string) string { return backupsPrefix + s.Cluster +
 type Manifest struct {
 	// LastLedger is the highest ledger id that the cluster had given out.
 	LastLedger ledger.ID `json:"lastLedger"`
-	// Lists are those of topics and of coordinators, by their keys. All their ledgers are closed and have a Copy.
+	// Lists are those of topics, packages and coordinators, by their keys. All their ledgers are closed and have a Copy.
 	Lists map[string]*ledgerlist.Info `json:"lists"`
 	// Records are all other keys with their values. Cursors have their state in them.
 	Records map[string][]byte `json:"records"`

@@ -85,7 +85,8 @@ func New(in *Input) (*Plan, error) {
 	}
 	p.raiseLedgerCounter()
 	for _, step := range []func([]*wholeTopic) error{
-		p.checkEmpty, p.raiseFormat, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addTopics, p.addLogs,
+		p.checkEmpty, p.raiseFormat, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addPackages, p.addTopics,
+		p.addLogs,
 	} {
 		if err := step(topics); err != nil {
 			return nil, err

@@ -79,6 +79,9 @@ func (p *planner) topicsInScope() ([]*wholeTopic, error) {
 			byName[whole].partitions = append(byName[whole].partitions, name)
 		}
 	}
+	for _, from := range p.packagesInScope() {
+		p.namespaces[metadata.NamespaceKey(from[0], from[1])] = true
+	}
 	if !p.scope.whole() && !p.hasScope(all) {
 		return nil, fmt.Errorf("%w: %s", ErrNothing, p.Only)
 	}
@@ -86,7 +89,7 @@ func (p *planner) topicsInScope() ([]*wholeTopic, error) {
 }
 
 func (p *planner) hasScope(topics []*wholeTopic) bool {
-	stored := slices.ContainsFunc(topics, func(t *wholeTopic) bool {
+	stored := len(p.packagesInScope()) > 0 || slices.ContainsFunc(topics, func(t *wholeTopic) bool {
 		return len(t.partitions) > 0 || p.Manifest.Records[partitionedKey(t.from)] != nil || p.scalableRecord(t.from) != nil
 	})
 	switch from := p.scope.from; len(from) {

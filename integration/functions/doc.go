@@ -1,0 +1,2 @@
+// Package functions runs functions and connectors on Pulsar's own worker, against Geminga.
+package functions
