@@ -26,17 +26,17 @@ type rules struct {
 
 var layout = map[string]rules{
 	"broker": {
-		"archive ledgerlist packages scalable " +
-			"access auth authz backup balancer catalog entrycache entryformat eventloop gate groupoffsets ingress ledger " +
-			"lifecycle managedledger metadata metastore naming ownership peerclients policy refusal replicator schema " +
-			"serving sharedlog stats sweep tiering topic tracing transactions txn versionedkey", true, true,
+		"access archive auth authz backup balancer catalog entrycache entryformat eventloop gate groupoffsets ingress " +
+			"ledger ledgerlist lifecycle managedledger metadata metastore naming ownership packages peerclients policy " +
+			"refusal replicator scalable schema serving sharedlog stats sweep tiering topic tracing transactions txn " +
+			"versionedkey", true, true,
 	},
 	"broker/backup": {
 		"archive cut gate jobs ledger ledgerlist manifest metadata metastore naming objectstore restore sharedlog tiering", true, true,
 	},
 	"broker/backup/cut": {
-		"archive cursor groupoffsets jobs ledger ledgerlist manifest metadata metastore naming schema statelog " +
-			"subjects topic txnstate", false, true,
+		"archive cursor groupoffsets jobs ledger ledgerlist manifest metadata metastore naming schema statelog subjects " +
+			"topic txnstate", false, true,
 	},
 	"broker/backup/gate":     {"ledger metadata sharedlog versionedkey", false, true},
 	"broker/backup/manifest": {"archive ledger ledgerlist objectstore recordcodec", false, false},
@@ -50,9 +50,8 @@ var layout = map[string]rules{
 	"broker/balance":  {"", false, false},
 	"broker/balancer": {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
 	"broker/catalog": {
-		"layout refusal " +
-			"access acl auth authz cursor jobs ledger lifecycle logerror managedledger metadata metastore naming policy " +
-			"schema schemabridge topic", true, true,
+		"access acl auth authz cursor jobs layout ledger lifecycle logerror managedledger metadata metastore naming " +
+			"policy refusal schema schemabridge topic", true, true,
 	},
 	"broker/gateway":      {"auth authz client health naming origin pulsarpb", false, false},
 	"broker/groupoffsets": {"kafkareaders metadata", false, true},
@@ -64,18 +63,18 @@ var layout = map[string]rules{
 	"broker/ownership":    {"catalog jobs ledger lifecycle metadata metastore naming series", true, true},
 	"broker/roster":       {"lifetime metadata metastore ownership", false, true},
 	"broker/replicator": {
-		"adminclient auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming protocol " +
-			"pulsarpb refusal replication schema schemabridge schemaid series serving subscription topic topicstats", true, true,
+		"adminclient auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming " +
+			"protocol pulsarpb refusal replication schema schemabridge schemaid series serving subscription topic topicstats", true, true,
 	},
 	"broker/serving": {
-		"archive auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkaimport kafkareaders " +
-			"ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload offsetlog ownership policy " +
-			"pulsarpb ratelimit refusal replication schema series sharedlog subscription tiering topic topicstats txn txnbuffer " +
-			"sharepartition", true, true,
+		"archive auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkaimport " +
+			"kafkareaders ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload offsetlog " +
+			"ownership policy pulsarpb ratelimit refusal replication schema series sharedlog sharepartition subscription " +
+			"tiering topic topicstats txn txnbuffer", true, true,
 	},
 	"broker/stats": {
-		"auth balance balancer entrycache executor ingress kafkareaders managedledger metadata naming ownership schema series " +
-			"serving sweep topic topicstats versionedkey", false, true,
+		"auth balance balancer entrycache executor ingress kafkareaders managedledger metadata naming ownership schema " +
+			"series serving sweep topic topicstats versionedkey", false, true,
 	},
 	"broker/sweep": {"catalog jobs kafkareaders lifecycle metadata metastore naming ownership serving topic", true, true},
 	"broker/statelog": {
@@ -124,11 +123,11 @@ var layout = map[string]rules{
 	"cli/units":    {"", false, false},
 
 	"frontend/admin": {
-		"entryheader functions layout packages scalable scalableapi schemajson " +
-			"access accessapi acl auth authz backup balancer broker browse catalog checkup entryformat health inventory " +
-			"jobs kafkaadmin kafkagroups ledger lifecycle managedledger manifest naming offload origin overview ownership " +
-			"policy protofile quota refusal replication replicator restore roster schema scram selfreport serving stats " +
-			"subscription textfile tiering topic topicstats transactions txn txnstate sharepartition", true, false,
+		"access accessapi acl auth authz backup balancer broker browse catalog checkup entryformat entryheader functions " +
+			"health inventory jobs kafkaadmin kafkagroups layout ledger lifecycle managedledger manifest naming offload " +
+			"origin overview ownership packages policy protofile quota refusal replication replicator restore roster scalable " +
+			"scalableapi schema schemajson scram selfreport serving sharepartition stats subscription textfile tiering topic " +
+			"topicstats transactions txn txnstate", true, false,
 	},
 	"broker/transactions": {
 		"auth authz catalog jobs lifecycle metadata naming ownership recordcodec series sharedlog statelog txn txnstate " +
@@ -147,10 +146,10 @@ var layout = map[string]rules{
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership roster stats", true, true},
 	"frontend/console":           {"health", false, false},
 	"frontend/kafka": {
-		"accessadmin acl auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkaadmin " +
-			"kafkabatch kafkaimport kafkareaders ledger lifecycle logerror metadata metastore naming offsetlog operate " +
-			"ownership policy quorum quota refusal schema schemabridge scram serving statelog topic topicconfig transactions txn " +
-			"txnbuffer txnstate groupconfig sharing", true, true,
+		"accessadmin acl auth authz broker catalog coordinator entryformat eventloop group groupconfig ingress jobs " +
+			"kafkaadmin kafkabatch kafkaimport kafkareaders ledger lifecycle logerror metadata metastore naming offsetlog " +
+			"operate ownership policy quorum quota refusal schema schemabridge scram serving sharing statelog topic " +
+			"topicconfig transactions txn txnbuffer txnstate", true, true,
 	},
 	"frontend/kafka/coordinator": {
 		"auth authz backup group groupoffsets kafkareaders manifest metadata naming statelog versionedkey", true, true,
@@ -162,10 +161,9 @@ var layout = map[string]rules{
 	"frontend/kafka/quorum":      {"bookieclient", false, false},
 	"frontend/kafka/topicconfig": {"kafkabatch kafkaimport policy", false, false},
 	"frontend/pulsar": {
-		"jobs layout scalable " +
-			"auth authz broker catalog entryformat eventloop executor ingress kafkabatch keyshared ledger lifecycle " +
-			"logerror metadata metastore naming ownership peerclients protocol pulsarpb refusal replication schema " +
-			"schemabridge serving statelog subscription topic tracing transactions txn txnstate", true, true,
+		"auth authz broker catalog entryformat eventloop executor ingress jobs kafkabatch keyshared layout ledger " +
+			"lifecycle logerror metadata metastore naming ownership peerclients protocol pulsarpb refusal replication " +
+			"scalable schema schemabridge serving statelog subscription topic tracing transactions txn txnstate", true, true,
 	},
 	"frontend/restproducer": {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
 	"frontend/websocket":    {"auth authz client gateway health naming pulsarpb", true, true},
@@ -205,14 +203,14 @@ var layout = map[string]rules{
 	"messaging/ratelimit":   {"", false, false},
 	"messaging/refusal":     {"", false, false},
 	"messaging/subscription": {
-		"bounds cursor entryformat executor invariant kafkabatch keyshared ledger logerror managedledger murmur3 participant " +
-			"pendingack ratelimit refusal ring series topicstats txn txnbuffer sharepartition", false, false,
+		"bounds cursor entryformat executor invariant kafkabatch keyshared ledger logerror managedledger murmur3 " +
+			"participant pendingack ratelimit refusal ring series sharepartition topicstats txn txnbuffer", false, false,
 	},
 	"messaging/topicstats": {"cursor kafkareaders managedledger naming replication series txn", false, false},
 	"messaging/topic": {
-		"bounds cursor dedup entryformat executor idempotence invariant kafkabatch kafkareaders ledger ledgerlist logerror " +
-			"managedledger metadata naming numbering offload offsetlog participant pulsarpb ratelimit refusal replication ring " +
-			"kafkaimport series sharedbuf subscription topicstats tracing txn txnbuffer sharepartition", false, false,
+		"bounds cursor dedup entryformat executor idempotence invariant kafkabatch kafkaimport kafkareaders ledger " +
+			"ledgerlist logerror managedledger metadata naming numbering offload offsetlog participant pulsarpb ratelimit " +
+			"refusal replication ring series sharedbuf sharepartition subscription topicstats tracing txn txnbuffer", false, false,
 	},
 	"messaging/txn":         {"", false, false},
 	"messaging/txnbuffer":   {"ledger txn", false, true},
@@ -245,8 +243,8 @@ var layout = map[string]rules{
 
 	"frontend/kafka/groupconfig": {"metadata metastore topicconfig", false, true},
 	"frontend/kafka/sharing": {
-		"auth authz broker catalog coordinator group groupconfig groupoffsets jobs kafkareaders lifecycle metastore naming " +
-			"offsetlog refusal serving sharepartition sharestate topicconfig", false, true,
+		"auth authz broker catalog coordinator group groupconfig groupoffsets jobs kafkareaders lifecycle metastore " +
+			"naming offsetlog refusal serving sharepartition sharestate topicconfig", false, true,
 	},
 	"messaging/sharepartition": {
 		"jobs kafkabatch kafkareaders ledger offsetlog series sharestate topicstats txnbuffer", false, true,
@@ -269,16 +267,16 @@ var layout = map[string]rules{
 	"security/javastore": {"", false, false},
 
 	"storage/bookie": {
-		"bookiepb bookierpc clusteruuid datadir fault journal ledger lifetime metadata metagroup meters mtls offline peers placement " +
-			"raftnode reclaim replica selfreport settings vfs", true, true,
+		"bookiepb bookierpc clusteruuid datadir fault journal ledger lifetime metadata metagroup meters mtls offline " +
+			"peers placement raftnode reclaim replica selfreport settings vfs", true, true,
 	},
 	"storage/bookie/datadir":    {"bookiepb clusteruuid fault journal ledger settings vfs", false, true},
 	"storage/bookie/fault":      {"bookiepb bookierpc journal ledger vfs", false, true},
 	"storage/bookie/grouplog":   {"fault groupstate journal ledger metadata raftnode runindex sharedbuf", false, true},
 	"storage/bookie/groupstate": {"fault journal ledger peers runindex vfs", false, true},
 	"storage/bookie/mend": {
-		"bookiepb datadir fault grouplog groupstate journal ledger lifetime metadata meters peers placement raftnode runindex " +
-			"settings sharedbuf vfs", true, true,
+		"bookiepb datadir fault grouplog groupstate journal ledger lifetime metadata meters peers placement raftnode " +
+			"runindex settings sharedbuf vfs", true, true,
 	},
 	"storage/bookie/metagroup": {"datadir fault ledger lifetime metadata peers placement raftnode settings", true, true},
 	"storage/bookie/meters":    {"ledger series", false, false},
@@ -292,8 +290,8 @@ var layout = map[string]rules{
 	"storage/bookie/raftnode":  {"bookiepb datadir fault journal ledger lifetime peers settings vfs", true, true},
 	"storage/bookie/reclaim":   {"fault groupstate journal ledger lifetime runindex vfs", false, false},
 	"storage/bookie/replica": {
-		"bookiepb bookierpc datadir fault grouplog groupstate journal ledger lifetime mend metadata meters peers placement raftnode " +
-			"reclaim runindex settings sharedbuf tracing vfs", true, true,
+		"bookiepb bookierpc datadir fault grouplog groupstate journal ledger lifetime mend metadata meters peers " +
+			"placement raftnode reclaim runindex settings sharedbuf tracing vfs", true, true,
 	},
 	"storage/bookie/runindex": {"fault journal ledger vfs", false, false},
 	"storage/bookie/settings": {"bookiepb selfreport tracing vfs", false, false},
@@ -326,8 +324,8 @@ var layout = map[string]rules{
 	"testkit/authtest":   {"acl auth", false, false},
 	"testkit/bookietest": {"invariant ledger metadata", true, true},
 	"testkit/brokertest": {
-		"balancer bookietest broker bubble catalog entryformat eventloop ingress jobs metadata naming ownership policy protocol " +
-			"pulsar pulsarpb serving stats topicstats txn versionedkey", true, true,
+		"balancer bookietest broker bubble catalog entryformat eventloop ingress jobs metadata naming ownership policy " +
+			"protocol pulsar pulsarpb serving stats topicstats txn versionedkey", true, true,
 	},
 	"testkit/bubble":      {"", false, true},
 	"testkit/gatewaytest": {"auth authtest authz bookietest brokertest bubble client gateway naming policy", false, false},

@@ -92,10 +92,11 @@ func (t *avroType) branchFor(w *avroType) *avroType {
 
 // checkDecimals refuses a decimal in quotes. Avro's JSON takes a text for the number's bytes, so "9.99" would be 9593306.17.
 func (f *avroFormat) checkDecimals(text []byte) error {
-	var value any
-	if !f.hasDecimals || json.Unmarshal(text, &value) != nil {
+	if !f.hasDecimals {
 		return nil
 	}
+	var value any
+	_ = json.Unmarshal(text, &value) // the encoder names what is wrong with the text
 	number := regexp.MustCompile(`^\s*[-+]?[\d.,]+([eE][-+]?\d+)?\s*$`)
 	if quoted := quotedDecimal(f.root, value, number); quoted != "" {
 		return fmt.Errorf("write the decimal %.50q without quotes", quoted)

@@ -108,7 +108,7 @@ func (a Packages) Download(name packages.Name, w http.ResponseWriter, r *http.Re
 	err = a.Store.Download(ctx, p, answer)
 	if err != nil && answer.begun {
 		breakAnswer(w)
-		return nil //nolint:nilerr // the status has been sent
+		return nil // the status has been sent
 	}
 	return err
 }
