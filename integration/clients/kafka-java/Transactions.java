@@ -80,6 +80,10 @@ final class Transactions {
 
   /** The first batch is refused while the second is on its way. The client splits the first, and its parts must still be taken. */
   static void splitBatch(Fixture f) throws Exception {
+    if (org.apache.kafka.common.utils.AppInfoParser.getVersion().startsWith("3.")) {
+      f.skip("the client never splits a batch below `batch.size`, and fails on Kafka too");
+      return;
+    }
     f.admin().createTopics(List.of(new NewTopic(f.name, 1, (short) 1).configs(Map.of("max.message.bytes", "10000")))).all().get();
     f.awaitTopic();
     var p = producer(f, "linger.ms", 1000, "batch.size", 16_384, "delivery.timeout.ms", 40_000);
