@@ -30,7 +30,8 @@
 //	            schemaregistry
 //	broker      the core that they share; its doc.go lists the parts
 //	messaging   topics and their logs; names, stored entries and frames; policies, schemas, compaction; Kafka's batches, offsets and readers;
-//	            a topic's part in transactions and replication; ledgers in object stores (archive), and when they go there (offload)
+//	            a topic's part in transactions and replication; ledgers in object stores (archive), and when they go there (offload);
+//	            the graphs of scalable topics (layout); what a share group holds (sharestate, sharepartition)
 //	remote      what reaches a cluster from outside: our clients of Pulsar's protocol (client) and REST (adminclient), the copy of an
 //	            entry for another cluster (entrycopy), and the move from a Pulsar (migration, verification)
 //	            or from a Kafka (kafkamove, kafkaclient, registrycopy)

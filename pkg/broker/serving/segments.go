@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topic"
@@ -133,15 +134,20 @@ func (s *Segments) Drained(ctx context.Context, name naming.TopicName, subscript
 // Need says why a sealed segment cannot be deleted.
 type Need struct {
 	Backlogs []string `json:"backlogs,omitempty"` // the subscriptions and readers that have one
-	Kept     bool     `json:"kept,omitempty"`     // by retention, compaction or an open transaction
+	Kept     bool     `json:"kept,omitempty"`     // by retention, compaction, an open transaction or a recent restore
 }
 
 // Needed tells what keeps a segment that was sealed at a time.
 func (s *Segments) Needed(ctx context.Context, name naming.TopicName, sealedAt time.Time) (Need, error) {
 	return confirmed(ctx, s, name, func(lt *Loaded, done func(Need, error)) {
 		subscriptions, known := lt.Topic.Subscriptions().DurableOrOpening(), s.loaded.MayDelete() && lt.Topic.Terminated()
+		restoredAt := lt.Topic.RestoredAt()
+		if restoredAt.After(sealedAt) { // the time in a backup does not count for retention
+			sealedAt = restoredAt
+		}
+		justRestored := time.Since(restoredAt) < managedledger.RestoreGrace
 		lt.Topic.Stats(topicstats.Options{NoPublishers: true, NoConsumers: true}, func(st *topicstats.Topic) {
-			need := Need{Kept: !known || st.OngoingTxnCount > 0 || s.loaded.SweepRules(name).keeps(st, sealedAt)}
+			need := Need{Kept: !known || justRestored || st.OngoingTxnCount > 0 || s.loaded.SweepRules(name).keeps(st, sealedAt)}
 			for _, subscription := range subscriptions {
 				need.Kept = need.Kept || st.Subscriptions[subscription] == nil
 			}

@@ -65,7 +65,7 @@ var refusalTable = map[pulsarpb.ServerError]struct {
 		session.Conflict, "geminga schemas show prints the topic's schema.",
 	},
 	pulsarpb.ServerError_NotAllowedError: {
-		session.Conflict, "geminga policies list shows the topic's limits.",
+		session.Conflict, "If a limit is the cause, geminga policies list shows it.",
 	},
 	pulsarpb.ServerError_ProducerBlockedQuotaExceededError:     {session.Conflict, quotaHint},
 	pulsarpb.ServerError_ProducerBlockedQuotaExceededException: {session.Conflict, quotaHint},

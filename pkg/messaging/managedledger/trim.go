@@ -255,13 +255,13 @@ func (t *trimmer) scheduleCheck() {
 	})
 }
 
-// restoreGrace is how long restored ledgers stay whatever the retention, so that their groups and policies can be put back first.
-const restoreGrace = time.Hour
+// RestoreGrace is how long restored ledgers stay whatever the retention, so that their groups and policies can be put back first.
+const RestoreGrace = time.Hour
 
 // graceEnd returns until when the ledger of an entry stays because it was restored; the zero time for another ledger.
 func (t *trimmer) graceEnd(p ledger.Position) time.Time {
 	if r := t.list.info.Restored; r != nil && p.Ledger <= r.Through && p.Ledger >= t.truncateBefore {
-		return time.UnixMilli(r.At).Add(restoreGrace)
+		return time.UnixMilli(r.At).Add(RestoreGrace)
 	}
 	return time.Time{}
 }

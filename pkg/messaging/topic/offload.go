@@ -81,3 +81,11 @@ func (t *Topic) openedRestored() {
 		t.dedup.SnapshotNow(func() {})
 	}
 }
+
+// RestoredAt returns when the topic came from a backup, or the zero time.
+func (t *Topic) RestoredAt() time.Time {
+	if r := t.managed.Restored(); r != nil {
+		return time.UnixMilli(r.At)
+	}
+	return time.Time{}
+}
