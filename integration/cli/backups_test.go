@@ -144,7 +144,7 @@ func TestBackupsAreListedVerifiedAndDeleted(t *testing.T) {
 		{2, "restore ID --skip-existing", "a whole cluster cannot"},
 		{2, "restore ID --tenant public --topic t", "--tenant goes with neither"},
 		{2, "restore ID --namespace public/default --as other", "a namespace a namespace"},
-		{2, "restore ID --topic t-partition-0", "a whole persistent topic"},
+		{2, "restore ID --topic t-partition-0", "a whole persistent or scalable topic"},
 	} {
 		b.fails(c.code, c.words, strings.Fields(strings.Replace(c.command, "ID", first.ID, 1))...)
 	}

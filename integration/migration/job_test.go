@@ -34,6 +34,7 @@ type rig struct {
 	t          *testing.T
 	old, fresh side
 	web        map[side]string
+	oldRelay   string // its URL
 	options    migration.Options
 
 	mu      sync.Mutex
@@ -93,6 +94,9 @@ func (r *rig) start(name string, sets []string) (side, *adminclient.Client) {
 	r.t.Cleanup(relay.Close)
 	s := side{r.t, adminclient.New(adminclient.Options{URLs: []string{"http://" + p.HTTP}}), &client.Options{URL: service}}
 	r.web[s] = "http://" + p.HTTP
+	if name == "old" {
+		r.oldRelay = relay.URL
+	}
 	return s, adminclient.New(adminclient.Options{URLs: []string{relay.URL}})
 }
 
@@ -429,7 +433,7 @@ func TestPlanNamesWhatIsInTheWay(t *testing.T) {
 			"/admin/v3/sinks/acme/shop": `["to-s3"]`, "/admin/v3/sinks/acme/shop/to-s3": `{"archive":"builtin://s3"}`,
 		}
 	})
-	testkit.WantLine(t, r.cli(r.fresh, 0, "migrate", "plan", "--from", r.web[r.old]), "(acme/shop/enrich, acme/shop/to-s3)",
+	testkit.WantLine(t, r.cli(r.fresh, 0, "migrate", "plan", "--from", r.oldRelay), "(acme/shop/enrich, acme/shop/to-s3)",
 		"--go ./function-acme_shop_enrich.bin\n", "sinks create --sink-config-file ./sink-acme_shop_to-s3.json\n")
 	r.fresh.do("PUT persistent/acme/shop/orders/partitions 2")
 	testkit.WantLine(t, r.cli(r.fresh, 6, "migrate", "plan", "--from", r.web[r.old]),

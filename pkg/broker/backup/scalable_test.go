@@ -1,13 +1,13 @@
 package backup_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
 	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storetest"
 )
 
@@ -18,7 +18,7 @@ func scalesByHand(o *brokertest.Options) {
 
 func TestARestoredSegmentIsKeptLikeARestoredLedger(t *testing.T) {
 	for retention, kept := range map[time.Duration]time.Duration{0: time.Hour, day: day} {
-		inBubble(t, fmt.Sprint("retention=", retention), func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			ctx, objects := t.Context(), &storetest.Store{}
 			old := newSite(t, "old", objects, scalesByHand)
 			name := old.name(orders)
@@ -42,7 +42,7 @@ func TestARestoredSegmentIsKeptLikeARestoredLedger(t *testing.T) {
 			time.Sleep(5 * check)
 			r, err = fresh.Scalable.Record(ctx, name)
 			if err != nil || r.Segment(0) != nil {
-				t.Errorf("the sealed segment is not pruned: %v", err)
+				t.Errorf("retention %v: the sealed segment is not pruned: %v", retention, err)
 			}
 		})
 	}
