@@ -93,6 +93,7 @@ func (p *ReadPipe) Send(b *ReadBody) error {
 	if b.Owner != nil {
 		b.Owner.Retain()
 	}
+	b.InProcess = true
 	return send(p.ctx, p.responses, b)
 }
 

@@ -18,6 +18,8 @@ type ReadBody struct {
 	Entries []byte
 	Owner   Owner // retained while gRPC holds the entries; nil: ordinary memory
 	Result  *Result
+	// InProcess says that the entries are in the memory in which the bookie has just verified them. No wire carries it.
+	InProcess bool
 }
 
 // marshalWire implements outbound.

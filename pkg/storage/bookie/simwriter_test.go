@@ -132,7 +132,11 @@ func (s *sim) append(ctx context.Context, rng *rand.Rand, l *simLedger) bool {
 	for range 1 + rng.IntN(5) {
 		var batch []string
 		for range 1 + rng.IntN(4) {
-			batch = append(batch, fmt.Sprintf("%d/%d/%s", l.id, first, strings.Repeat(strconv.Itoa(rng.IntN(10)), rng.IntN(2000))))
+			digit, size := strconv.Itoa(rng.IntN(10)), rng.IntN(2000)
+			if l.id%5 == 0 {
+				size *= 5 // large entries are read in another way
+			}
+			batch = append(batch, fmt.Sprintf("%d/%d/%s", l.id, first, strings.Repeat(digit, size)))
 			first++
 		}
 		l.batches = append(l.batches, batch)

@@ -180,7 +180,7 @@ func (r *readState) take(resp *bookiepb.ReadBody) error {
 	}
 	body := resp.Entries
 	for range resp.Count {
-		payload, rest, err := ledger.NextEntry(body)
+		payload, rest, err := nextEntry(body, resp.InProcess)
 		if err != nil {
 			return err
 		}
@@ -197,4 +197,11 @@ func (r *readState) take(resp *bookiepb.ReadBody) error {
 		return fmt.Errorf("%w: %d bytes after the last entry", bookierpc.ErrProtocol, len(body))
 	}
 	return nil
+}
+
+func nextEntry(body []byte, verified bool) (payload, rest []byte, err error) {
+	if payload, _, rest, ok := ledger.CutEntry(body); ok && verified {
+		return payload, rest, nil
+	}
+	return ledger.NextEntry(body)
 }

@@ -18,6 +18,13 @@ func (s Store) Borrow(r runindex.Run, bulk bool) ([]byte, *sharedbuf.Buffer, err
 	return s.Group.BorrowPiece(r.Index, r.Piece(), bulk)
 }
 
+// ReadCommand fills buf with the command of a run, which has buf's length, without verifying it. If it reports false, Borrow reads
+// the run or names what is wrong.
+func (s Store) ReadCommand(r runindex.Run, buf []byte) bool {
+	var rec raft.Log
+	return !s.outdated(r.Index) && !s.recent.get(r.Index, &rec) && s.Group.ReadUnchecked(r.Index, r.Command().Offset, buf)
+}
+
 // RecordReader reads runs from whole, checked records. It caches the last one, which may hold a thousand runs.
 type RecordReader struct {
 	Store     Store

@@ -128,6 +128,11 @@ type Located struct {
 
 // Find looks an entry up. An error means that the index cannot be read; the ledger's state is valid even then.
 func (f *FSM) Find(id ledger.ID, entry ledger.EntryID) (Located, error) {
+	return f.FindNext(id, entry, nil)
+}
+
+// FindNext is Find for a reader that goes through a ledger in order.
+func (f *FSM) FindNext(id ledger.ID, entry ledger.EntryID, following *runindex.Following) (Located, error) {
 	f.mu.RLock()
 	st, exists := f.machine.State(id)
 	r, found := f.index.FindTail(id, entry)
@@ -139,7 +144,7 @@ func (f *FSM) Find(id ledger.ID, entry ledger.EntryID) (Located, error) {
 	}
 	var err error
 	if !found {
-		r, found, err = runindex.FindLayer(layers, id, entry)
+		r, found, err = following.FindLayer(layers, id, entry)
 	}
 	out.Run, out.Found = r.Clipped(st.Last), found
 	return out, err

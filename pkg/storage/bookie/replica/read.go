@@ -39,6 +39,8 @@ type reading struct {
 	bulk      bool           // the request is large
 	served    bool           // at least one entry was sent
 	cached    span           // cache of the last read from the journal
+	located   groupstate.Located
+	following runindex.Following
 }
 
 // Read implements bookiepb.BookieServer. Any replica serves what it has applied. Otherwise it answers:
@@ -80,30 +82,55 @@ func (s *LedgerService) ServeRead(ctx context.Context, req *bookiepb.ReadRequest
 // run sends chunks up to the limits. It drops an error after the first entry; the client's next read meets it again.
 func (r *reading) run(ctx context.Context, answer *readAnswer) error {
 	for r.next <= r.confirmed && r.more() && answer.err == nil {
-		body, limit, err := r.find(ctx)
-		for err == nil && r.next <= limit && r.more() {
-			var chunk []byte
-			var n int
-			chunk, n, body, err = r.cut(body, limit)
-			if n == 0 {
-				break // damage, or the next entry is over the limit
-			}
-			if r.shares(chunk) {
-				answer.share(chunk, n, r.cached.buf)
-			} else {
-				answer.add(chunk, n)
-			}
-			r.next += ledger.EntryID(n)
-			r.served = true
+		at, err := r.find(ctx)
+		if err == nil && !r.sendInPlace(at, answer) {
+			err = r.sendFromRecord(at, answer)
 		}
 		switch {
 		case !r.served:
 			return err
-		case err != nil || r.next <= limit:
+		case err != nil || r.next <= at.End():
 			return nil //nolint:nilerr // see above
 		}
 	}
 	return nil
+}
+
+// sendFromRecord sends a run out of its record, which the journal verifies.
+func (r *reading) sendFromRecord(at runindex.Run, answer *readAnswer) error {
+	body, err := r.body(at)
+	if err != nil {
+		if errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrNotFound) && r.group.wronglyPruned(r.id, at) {
+			r.group.Backfiller.Repair(at.Index)
+		}
+		return fmt.Errorf("%w: %w", ledger.ErrUnreadable, err)
+	}
+	body, err = r.skip(body, at)
+	limit := min(r.confirmed, at.End())
+	for err == nil && r.next <= limit && r.more() {
+		var chunk []byte
+		var n int
+		chunk, n, body, err = r.cut(body, limit)
+		if n == 0 {
+			break // damage, or the next entry is over the limit
+		}
+		if r.shares(chunk) {
+			answer.share(chunk, n, r.cached.buf)
+		} else {
+			answer.add(chunk, n)
+		}
+		r.next += ledger.EntryID(n)
+		r.served = true
+	}
+	return err
+}
+
+// skip takes the entries before the next one off the body of a run.
+func (r *reading) skip(body []byte, at runindex.Run) (_ []byte, err error) {
+	for i := at.First; i < r.next && err == nil; i++ {
+		_, body, err = ledger.NextEntry(body)
+	}
+	return body, err
 }
 
 // more reports whether the limits of the request leave room. The first entry is always served.
@@ -119,36 +146,37 @@ func (r *reading) shares(chunk []byte) bool {
 	return held && 2*(len(chunk)+r.cached.ahead) >= int(record.Length)
 }
 
-// find returns the framed entries of a run from the next entry on, and the last of them that may be sent.
-func (r *reading) find(ctx context.Context) (body []byte, limit ledger.EntryID, err error) {
-	at, err := r.group.FSM.Find(r.id, r.next)
+// find returns the run that has the next entry.
+func (r *reading) find(ctx context.Context) (runindex.Run, error) {
+	at, err := r.locate(r.next)
 	if err != nil {
 		r.group.Backfiller.Index.ReportDamage(err)
-		return nil, 0, fmt.Errorf("%w: %w", ledger.ErrUnreadable, err)
+		return at.Run, fmt.Errorf("%w: %w", ledger.ErrUnreadable, err)
 	}
 	if !at.Found {
-		return nil, 0, r.absent(ctx, at)
+		return at.Run, r.absent(ctx, at)
 	}
 	run := at.Run
 	if r.served && int(run.Length/run.Count) > max(ledger.FramedLen(r.bytes), gatherBytes) {
-		return nil, 0, errNoRoom
+		return run, errNoRoom
 	}
 	if r.group.Backfiller.Verifier.Quarantine.Contains(r.id) {
-		return nil, 0, fmt.Errorf("%w: the entries of ledger %d are quarantined until their checksum is verified",
+		return run, fmt.Errorf("%w: the entries of ledger %d are quarantined until their checksum is verified",
 			ledger.ErrUnreadable, r.id)
 	}
-	if body, err = r.body(run); err != nil {
-		if errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrNotFound) && r.group.wronglyPruned(r.id, run) {
-			r.group.Backfiller.Repair(run.Index)
-		}
-		return nil, 0, fmt.Errorf("%w: %w", ledger.ErrUnreadable, err)
+	return run, nil
+}
+
+// locate is FSM.Find. It remembers the last run, which readAhead has often looked up already.
+func (r *reading) locate(entry ledger.EntryID) (at groupstate.Located, err error) {
+	if r.located.Found && r.located.Run.First == entry {
+		return r.located, nil
 	}
-	for i := run.First; i < r.next; i++ {
-		if _, body, err = ledger.NextEntry(body); err != nil {
-			return nil, 0, err
-		}
+	at, err = r.group.FSM.FindNext(r.id, entry, &r.following)
+	if err == nil {
+		r.located = at
 	}
-	return body, min(r.confirmed, run.End()), nil
+	return at, err
 }
 
 // wronglyPruned reports whether reclaim dropped entries that their ledger still has, because the state was wrong.
@@ -206,7 +234,7 @@ func (r *reading) readAhead(at runindex.Run) (length uint32, ahead int) {
 	end := at.Offset + at.Length
 	want := uint32(min(r.bytes, readChunk))
 	for last, entries := at.End(), int(at.End()-r.next)+1; last < r.confirmed && entries < r.entries && end-at.Offset < want; {
-		next, err := r.group.FSM.Find(r.id, last+1)
+		next, err := r.locate(last + 1)
 		if err != nil || !next.Found || next.Run.Index != at.Index || next.Run.Offset < end || next.Run.Offset-end > readGap {
 			break
 		}

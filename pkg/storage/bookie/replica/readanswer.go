@@ -12,6 +12,8 @@ import (
 const (
 	// gatherBytes bounds a message of several runs.
 	gatherBytes = 64 << 10
+	// gatherInPlace does so for runs that are read straight into the message.
+	gatherInPlace = 256 << 10
 	// A run that comes gatherTime after the last message is sent at once, and so is the first. So a broker that gives up on a
 	// slow or hung disk has made progress.
 	gatherTime = 50 * time.Millisecond
@@ -30,15 +32,26 @@ type readAnswer struct {
 	since    time.Time // of the last message
 }
 
-// add copies the next n entries.
-func (a *readAnswer) add(entries []byte, n int) {
-	if len(a.gathered)+len(entries) > gatherBytes {
+// reserve makes sure that gathered has room for so many bytes more. A new buffer has room for size bytes.
+func (a *readAnswer) reserve(more, size int) {
+	if len(a.gathered)+more > cap(a.gathered) {
 		a.flush()
+		size = max(size, more)
+		a.buf = sharedbuf.Get(ledger.AppendHeaderLen + size)
+		a.gathered = a.buf.Bytes()[ledger.AppendHeaderLen:][:0:size]
 	}
-	if a.buf == nil {
-		a.buf = sharedbuf.Get(max(gatherBytes, len(entries)))
-		a.gathered = a.buf.Bytes()[:0]
-	}
+}
+
+// room returns the place for a command whose body then lies where add would copy it to. So the command's header covers the end of
+// what is gathered, which the caller must put back. left is about how many bytes the answer may still get.
+func (a *readAnswer) room(body, left int) []byte {
+	a.reserve(body, min(gatherInPlace, left+body)-ledger.AppendHeaderLen)
+	return a.buf.Bytes()[len(a.gathered):][:ledger.AppendHeaderLen+body]
+}
+
+// add copies the next n entries, unless they are in their place.
+func (a *readAnswer) add(entries []byte, n int) {
+	a.reserve(len(entries), gatherBytes-ledger.AppendHeaderLen)
 	a.gathered, a.count = append(a.gathered, entries...), a.count+n
 	if time.Since(a.since) >= gatherTime {
 		a.flush()
@@ -54,8 +67,7 @@ func (a *readAnswer) share(entries []byte, n int, buf *sharedbuf.Buffer) {
 func (a *readAnswer) flush() {
 	switch {
 	case a.count == 0:
-		return
-	case len(a.gathered) < gatherBytes/2: // a broker in this process would keep the whole buffer
+	case len(a.gathered) < cap(a.gathered)/2: // a broker in this process would keep the whole buffer
 		a.put(bytes.Clone(a.gathered), a.count, nil)
 	default:
 		a.put(a.gathered, a.count, a.buf)

@@ -104,8 +104,33 @@ func (x *Index) FindTail(id ledger.ID, entry ledger.EntryID) (Run, bool) {
 
 // FindLayer returns the run that holds an entry, from the newest layer that has one. It reads from the disk.
 func FindLayer(layers []*Layer, id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
+	return (*Following)(nil).FindLayer(layers, id, entry)
+}
+
+// Following spares a reader that goes through a ledger in order most searches: it goes on in the block of its last run. It is for
+// the short time of one read. The zero value is ready.
+type Following struct{ decoder blockDecoder }
+
+// next returns the run after the last one, if that begins with an entry. A run of an earlier ledger with the same id may lie there,
+// but it would be older.
+func (f *Following) next(id ledger.ID, entry ledger.EntryID) (Run, bool) {
+	d := f.decoder
+	if d.ledger != id || d.run.End()+1 != entry || !d.next() || d.ledger != id || d.run.First != entry || d.run.Index < f.decoder.run.Index {
+		return Run{}, false
+	}
+	f.decoder = d
+	return d.run, true
+}
+
+// FindLayer is the function of that name. f may be nil.
+func (f *Following) FindLayer(layers []*Layer, id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
+	if f != nil {
+		if r, ok := f.next(id, entry); ok {
+			return r, true, nil
+		}
+	}
 	for i := len(layers) - 1; i >= 0; i-- {
-		if r, ok, err := layers[i].find(id, entry); ok || err != nil {
+		if r, ok, err := layers[i].find(id, entry, f); ok || err != nil {
 			return r, ok, err
 		}
 	}

@@ -181,7 +181,8 @@ func (l *Layer) ReadBlock(number int, buf []byte) ([]byte, error) {
 	return buf[:end], nil
 }
 
-func (l *Layer) find(id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
+// find leaves in following, unless that is nil, the runs that the block has after the one that it finds.
+func (l *Layer) find(id ledger.ID, entry ledger.EntryID, following *Following) (Run, bool, error) {
 	want := key{id, entry}
 	number := sort.Search(len(l.dir), func(i int) bool { return want.less(l.dir[i].key) }) - 1
 	if number < 0 {
@@ -200,6 +201,9 @@ func (l *Layer) find(id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
 	}
 	if d.bad {
 		return Run{}, false, fmt.Errorf("%w: index %s, block %d", fault.ErrDamaged, l.Name, number)
+	}
+	if ok && following != nil {
+		following.decoder = d
 	}
 	return found, ok, nil
 }

@@ -37,10 +37,14 @@ func TestLayerOfManyBlocks(t *testing.T) {
 	}
 	t.Logf("%.1f bytes for each run, %.2f of them in memory", float64(b.Len())/float64(runs),
 		float64(len(l.dir)*layerRef)/float64(runs))
+	var following Following
 	for id := range ledger.ID(600) {
 		for _, r := range tail[id] {
+			if got, ok, err := following.FindLayer([]*Layer{l}, id, r.First); err != nil || !ok || got != r {
+				t.Fatalf("a reader in order finds %+v, want %+v (%v)", got, r, err)
+			}
 			for _, e := range []ledger.EntryID{r.First, r.End()} {
-				if got, ok, err := l.find(id, e); err != nil || !ok || got != r {
+				if got, ok, err := l.find(id, e, nil); err != nil || !ok || got != r {
 					t.Fatalf("entry %d:%d is in %+v, want %+v (%v)", id, e, got, r, err)
 				}
 			}
@@ -49,7 +53,7 @@ func TestLayerOfManyBlocks(t *testing.T) {
 		if n := len(tail[id]); n > 0 {
 			after = tail[id][n-1].End() + 1
 		}
-		if got, ok, err := l.find(id, after); ok || err != nil {
+		if got, ok, err := following.FindLayer([]*Layer{l}, id, after); ok || err != nil {
 			t.Fatalf("entry %d:%d, which is not there, is in %+v (%v)", id, after, got, err)
 		}
 	}
