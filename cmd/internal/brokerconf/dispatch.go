@@ -62,6 +62,9 @@ func (c *Config) registerDispatch(s *settings.Set) {
 	s.Int(&t.Subscriptions.KeySharedPermitAllowanceBytes, "keySharedPermitAllowanceBytes", 4<<20,
 		settings.Range{Min: 0, Max: 1 << 30}, "a Key_Shared consumer of batches may be ahead of its permits by what it took in the "+
 			"last second, while it has fewer bytes than this; 0: never").In("bytes")
+	s.Int(&t.Subscriptions.SharedPermitAllowanceBytes, "sharedPermitAllowanceBytes", 4<<20,
+		settings.Range{Min: 0, Max: 1 << 30}, "a Shared consumer of batches may be ahead of its permits by what it took in the "+
+			"last second, while it has fewer bytes than this; 0: never").In("bytes")
 	s.Func("delayedDeliveryEnabled", "true", "deliver messages of Shared and Key_Shared subscriptions at the time that their "+
 		"producers ask for; false: at once", settings.Inverted(&t.Subscriptions.DelayedDeliveryDisabled))
 	s.Duration(&t.Subscriptions.DelayedDeliveryTickTime, "delayedDeliveryTickTimeMillis", 1000, time.Millisecond,

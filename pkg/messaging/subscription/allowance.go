@@ -2,11 +2,11 @@ package subscription
 
 import "time"
 
-// allowance lets a Key_Shared consumer of batches run ahead of its permits. Clients count their queue in messages, so the usual
-// 1,000 permits are two or three large batches for each round trip, and no other consumer can take the rest.
+// allowance lets a Shared or Key_Shared consumer of batches run ahead of its permits. Clients count their queue in messages, so the
+// usual 1,000 permits are two or three large batches for each round trip.
 //
 // The consumer may be ahead by as many messages as it took in the second before its last Flow. So a slow one gets nothing
-// more. It must also have fewer entries than its queue has places, and fewer bytes than KeySharedPermitAllowanceBytes. So one of
+// more. It must also have fewer entries than its queue has places, and fewer bytes than the options allow. So one of
 // single messages gets nothing more, and the Go client's queue, which has a place for each entry, never blocks its connection.
 //
 // Clients begin with a Flow of their queue's size, and then give a permit for each message that they take from it.
@@ -21,6 +21,17 @@ type allowance struct {
 
 	// The client has taken at least taken. next is an earlier value of sent, and replaces taken when the client has passed it.
 	sent, taken, next deliveredTotals
+}
+
+func (o *Options) allowanceOf(t Type) (bytes int) {
+	switch t {
+	case Shared:
+		return o.SharedPermitAllowanceBytes
+	case KeyShared:
+		return o.KeySharedPermitAllowanceBytes
+	default:
+		return 0
+	}
 }
 
 const pacePeriod = 500 * time.Millisecond

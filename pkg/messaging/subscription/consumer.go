@@ -62,8 +62,8 @@ func newConsumer(s *Subscription, r *Request) *Consumer {
 	if c.Name == "" {
 		c.Name = s.env.NewName()
 	}
-	if d := c.dispatcher; c.Type == KeyShared && d.persistent && d.opts.KeySharedPermitAllowanceBytes > 0 {
-		c.allowance = &allowance{maxBytes: int64(d.opts.KeySharedPermitAllowanceBytes)}
+	if bytes := c.dispatcher.opts.allowanceOf(c.Type); bytes > 0 && c.dispatcher.persistent {
+		c.allowance = &allowance{maxBytes: int64(bytes)}
 	}
 	if c.Type == Failover {
 		c.ringDistance = ringDistance(s.env.TopicName, c.Name)

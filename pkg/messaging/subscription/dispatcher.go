@@ -21,7 +21,7 @@ import (
 // After every call the following holds; check.go asserts it:
 //
 //  1. A consumer's permits are granted − delivered, in messages. They are checked before an entry is delivered, so they
-//     go below zero by less than one entry, beyond the allowance of Key_Shared.
+//     go below zero by less than one entry, beyond its allowance.
 //  2. Shared: every delivered, unacknowledged entry is pending at exactly one consumer, or in the replay set, or in the
 //     replay read in flight. unacked counts the messages of the pending ones. An entry that was read before its
 //     delivery time is in delays; a chunk that waits for its message's consumer is in chunks; one whose messages are all

@@ -31,7 +31,7 @@
 //   - On Key_Shared, only one consumer at a time has unacknowledged messages of a key, and a stuck key blocks no other.
 //   - The chunks of a message go to one consumer, in order.
 //   - On Shared and Key_Shared, a delayed message is never early, and does not hold back those that are due.
-//   - A consumer gets no more messages than its permits, except to finish a batch, and within the allowance of Key_Shared.
+//   - A consumer gets no more messages than its permits, except to finish a batch, and within its allowance.
 //   - Dispatch rates of persistent topics and their subscriptions hold to ± 5 % in each second with a backlog.
 //   - TTL, eviction and administrators skip messages without disconnecting consumers.
 //   - No consumer gets a message of an open or aborted transaction, a marker, or anything after the first message of an open

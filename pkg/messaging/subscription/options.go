@@ -46,6 +46,7 @@ type Options struct {
 	KeySharedLookAheadMsgInReplayThresholdPerSubscription int           // the same, for all consumers
 	KeySharedUnblockingInterval                           time.Duration // from a hash's draining to its next delivery; -1: none
 	KeySharedPermitAllowanceBytes                         int           // see allowance; 0: none
+	SharedPermitAllowanceBytes                            int           // the same for Shared subscriptions
 
 	DelayedDeliveryDisabled bool          // delayedDeliveryEnabled=false: messages are delivered at once
 	DelayedDeliveryTickTime time.Duration // delayed messages are checked at whole ticks, unless…
@@ -93,6 +94,7 @@ func (o *Options) Validate() error {
 		bounds.AtLeast("keySharedLookAheadMsgInReplayThresholdPerConsumer", o.KeySharedLookAheadMsgInReplayThresholdPerConsumer, -1),
 		bounds.AtLeast("keySharedLookAheadMsgInReplayThresholdPerSubscription",
 			o.KeySharedLookAheadMsgInReplayThresholdPerSubscription, -1),
+		bounds.AtLeast("sharedPermitAllowanceBytes", o.SharedPermitAllowanceBytes, 0),
 		bounds.AtLeast("keySharedPermitAllowanceBytes", o.KeySharedPermitAllowanceBytes, 0),
 		bounds.AtLeast("keySharedUnblockingInterval", o.KeySharedUnblockingInterval, -1),
 		bounds.AtLeast("delayedDeliveryTickTimeMillis", o.DelayedDeliveryTickTime, time.Millisecond),

@@ -115,6 +115,7 @@ func someOptions(rnd *rand.Rand) Options {
 		SubscriptionKeySharedConsistentHashingReplicaPoints: 1 + rnd.IntN(20),
 		KeySharedLookAheadMsgInReplayThresholdPerConsumer:   []int{-1, 5, 50}[rnd.IntN(3)],
 	}
+	o.SharedPermitAllowanceBytes = o.KeySharedPermitAllowanceBytes
 	if rnd.IntN(4) == 0 {
 		o.MaxUnackedMessagesPerSubscription = 40
 	}
@@ -560,7 +561,7 @@ func (r *randomRun) observeLimit() {
 // taken is within both limits.
 func (r *randomRun) withinAllowance(m *model, permits int64) bool {
 	taken := m.granted - m.queue
-	if r.kind != KeyShared || -permits >= taken {
+	if r.single() || -permits >= taken {
 		return false
 	}
 	var entries, bytes int
