@@ -146,7 +146,7 @@ var layout = map[string]rules{
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership roster stats", true, true},
 	"frontend/console":           {"health", false, false},
 	"frontend/kafka": {
-		"accessadmin acl auth authz broker catalog coordinator entryformat eventloop group groupconfig ingress jobs " +
+		"accessadmin acl auth authz broker catalog coordinator entryformat eventloop fetchsession group groupconfig ingress jobs " +
 			"kafkaadmin kafkabatch kafkaimport kafkareaders ledger lifecycle logerror metadata metastore naming offsetlog " +
 			"operate ownership policy quorum quota refusal schema schemabridge scram serving sharing statelog topic " +
 			"topicconfig transactions txn txnbuffer txnstate", true, true,
@@ -154,7 +154,8 @@ var layout = map[string]rules{
 	"frontend/kafka/coordinator": {
 		"auth authz backup group groupoffsets kafkareaders manifest metadata naming statelog versionedkey", true, true,
 	},
-	"frontend/kafka/group": {"recordcodec", false, false},
+	"frontend/kafka/fetchsession": {"offsetlog", false, true},
+	"frontend/kafka/group":        {"recordcodec", false, false},
 	"frontend/kafka/operate": {
 		"auth authz catalog coordinator group kafkaadmin naming policy sharing topicconfig", false, false,
 	},
@@ -187,6 +188,7 @@ var layout = map[string]rules{
 	"messaging/managedledger/sharedlog":    {"entrycache executor ledger ledgerlist logerror series tracing", false, true},
 	"messaging/managedledger/versionedkey": {"executor ledger logerror metadata", false, false},
 	"messaging/naming":                     {"", false, false},
+	"messaging/conversions":                {"kafkabatch ledger", false, true},
 	"messaging/kafkareaders":               {"entryformat executor ledger managedledger offsetlog series", false, true},
 	"messaging/numbering":                  {"entryformat ledger", false, true},
 	"messaging/offsetlog":                  {"executor kafkabatch ledger logerror managedledger numbering", false, true},
@@ -217,7 +219,7 @@ var layout = map[string]rules{
 	"messaging/schemacodec": {"pulsarpb schemaid textfile", false, false},
 
 	"broker/schemabridge": {
-		"kafkabatch metastore naming protofile schema schemacodec schemaid subjects", false, true,
+		"conversions kafkabatch metastore naming protofile schema schemacodec schemaid subjects", false, true,
 	},
 	"broker/subjects": {"jsondef metadata metastore naming protofile schema schemaid", false, true},
 	"frontend/schemaregistry": {

@@ -8,6 +8,7 @@ import (
 
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/subjects"
+	"geminga/pkg/messaging/conversions"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schema"
@@ -27,10 +28,11 @@ type StrategyOf func(context.Context, naming.TopicName) (schema.Strategy, error)
 type Bridge struct {
 	Subjects *subjects.Registry
 
-	topics   *schema.Registry
-	strategy StrategyOf
-	enabled  bool
-	forms    formCache
+	topics    *schema.Registry
+	strategy  StrategyOf
+	enabled   bool
+	forms     formCache
+	converted conversions.Cache
 }
 
 // New must be called before the registry of the topics is used.

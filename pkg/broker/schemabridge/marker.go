@@ -20,11 +20,12 @@ import (
 // Marker converts Pulsar's entries for one of Kafka's consumers of a partition. It is for one goroutine at a time.
 type Marker struct {
 	history
-	names   []string
-	highest int64 // of the versions that entries have named
-	began   time.Time
-	state   *subjects.State
-	subject *subjects.Version // the newest
+	names     []string
+	highest   int64 // of the versions that entries have named
+	began     time.Time
+	state     *subjects.State
+	subject   *subjects.Version // the newest
+	sharedLog any               // see Share
 }
 
 // NewMarker does not block.
@@ -37,10 +38,26 @@ func (b *Bridge) NewMarker(topic naming.TopicName) *Marker {
 // Begin says that entries have been read from the log, which may be of versions that are new.
 func (m *Marker) Begin() { m.began = time.Now() }
 
+// Share says whether other consumers read the same log, which is any comparable value. Then an entry that needs no marks is
+// converted once for all of them.
+func (m *Marker) Share(log any, others bool) {
+	m.sharedLog = nil
+	if others {
+		m.sharedLog = log
+	}
+}
+
+func (m *Marker) unmarked(entry []byte) []byte {
+	if m.sharedLog == nil {
+		return kafkabatch.AppendFetched(nil, entry)
+	}
+	return m.bridge.converted.Fetched(m.sharedLog, entry)
+}
+
 // Fetched is kafkabatch.AppendFetched with marks. It fails, rather than leave one out, while the metadata does not answer.
 func (m *Marker) Fetched(ctx context.Context, entry []byte) (batch []byte, err error) {
 	if !m.bridge.Active() {
-		return kafkabatch.AppendFetched(nil, entry), nil
+		return m.unmarked(entry), nil
 	}
 	number := kafkabatch.SchemaVersion(entry)
 	if number > m.highest { // the subject may be as new
@@ -51,7 +68,7 @@ func (m *Marker) Fetched(ctx context.Context, entry []byte) (batch []byte, err e
 	}
 	m.use(m.bridge.Subjects.Cached())
 	if m.subject == nil {
-		return kafkabatch.AppendFetched(nil, entry), nil
+		return m.unmarked(entry), nil
 	}
 	if err := m.refresh(ctx); err != nil {
 		return nil, err

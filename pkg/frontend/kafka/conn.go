@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/ingress"
+	"geminga/pkg/frontend/kafka/fetchsession"
 	"geminga/pkg/sys/eventloop"
 )
 
@@ -51,6 +52,7 @@ type conn struct {
 	oldestAPIVersions bool   // it has sent that in version 0
 	login             login
 	readers           readers
+	session           fetchsession.Session
 	quota             quotaWait
 	refusal           error // set by a handler: the connection closes after its answer
 }
@@ -184,6 +186,9 @@ func (c *conn) aside(work, next func()) {
 		work()
 		c.Post(func() {
 			c.busy = false
+			if c.IsClosed {
+				c.session.Close()
+			}
 			next()
 			c.writeAnswers()
 			if c.ending == nil {
@@ -252,8 +257,11 @@ func (c *conn) broken(err error) error {
 
 // Tick implements ingress.Session.
 func (c *conn) Tick(now time.Time) {
+	if c.busy {
+		return
+	}
+	c.session.Expire(now)
 	switch {
-	case c.busy:
 	case c.ReadsPaused():
 		c.opened = now
 	case c.login.bySASL && !c.login.admitted && now.Sub(c.opened) > loginTimeout,
@@ -265,6 +273,9 @@ func (c *conn) Tick(now time.Time) {
 // Closed implements ingress.Session.
 func (c *conn) Closed() {
 	c.cancel()
+	if !c.busy {
+		c.session.Close()
+	}
 	for _, s := range c.produce.byID {
 		c.closeSender(s)
 	}

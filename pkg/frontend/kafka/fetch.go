@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"geminga/pkg/frontend/kafka/fetchsession"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/txnbuffer"
@@ -28,7 +30,9 @@ const (
 type fetched struct {
 	*kmsg.FetchResponse
 	request      *kmsg.FetchRequest
-	partitions   []fetchedPartition // in the order of the request
+	plan         fetchsession.Plan
+	session      *fetchsession.Session // nil: the request has none
+	partitions   []fetchedPartition
 	bytes        int
 	failed       bool
 	full         bool // a limit has cut a partition short
@@ -39,7 +43,7 @@ type fetched struct {
 }
 
 type fetchedPartition struct {
-	asked              int64 // the offset in the request
+	wanted             *fetchsession.Partition
 	reader             *partitionReader
 	offset             int64 // the next to read
 	limit              int
@@ -57,43 +61,73 @@ type fetchedPartition struct {
 }
 
 // Fetch returns whole batches from each partition's offset on, and waits for MinBytes unless a partition has an error or is full.
-// The first batch comes even if it is beyond the limits. There are no sessions. See abortedList for read_committed.
+// The first batch comes even if it is beyond the limits. See abortedList for read_committed.
 func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Response {
 	f := &fetched{FetchResponse: kmsg.NewPtrFetchResponse(), request: req, showsMarkers: c.showsMarkers(req)}
 	req.MaxBytes = c.withinQuota(req.MaxBytes)
-	var keys []partitionKey
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			keys = append(keys, partitionKey{refIn(req.Version >= 13, t.Topic, t.TopicID), p.Partition})
-			f.partitions = append(f.partitions, fetchedPartition{
-				asked: p.FetchOffset, offset: p.FetchOffset, limit: int(p.PartitionMaxBytes), start: -1, stable: -1, end: -1,
-				committed: req.IsolationLevel == readCommitted,
-			})
-		}
+	f.plan = c.session.Begin(req, c.readers.outdated(c), time.Now())
+	if f.plan.ID != 0 {
+		f.session = &c.session
 	}
 	wait := time.NewTimer(min(maxFetchWait, time.Duration(req.MaxWaitMillis)*time.Millisecond))
 	defer wait.Stop()
-	readers, errs := c.openReaders(ctx, keys, authz.Consume)
-	for i := range f.partitions {
-		f.partitions[i].begin(c, readers[i], errs[i])
-	}
+	f.visit(ctx, c, f.plan.Visit)
 	c.readers.turn++
-	for more := true; more; {
+	for {
 		for i := range f.partitions { // each is first in turn, so that none starves
 			f.read(ctx, &f.partitions[(i+c.readers.turn)%len(f.partitions)])
 		}
-		more = !f.failed && !f.full && !f.passed && len(keys) > 0 && f.bytes < int(req.MinBytes) && f.await(ctx, wait.C)
+		if !f.wantsMore() || !f.await(ctx, wait.C) {
+			break
+		}
+		if f.session != nil {
+			f.visit(ctx, c, f.session.TakeWoken())
+		}
 	}
+	f.finish(ctx, c)
+	f.ThrottleMillis = c.spend(quota.Consumer, f.bytes)
+	return f
+}
+
+// visit adds partitions to those that the Fetch reads.
+func (f *fetched) visit(ctx context.Context, c *conn, partitions []*fetchsession.Partition) {
+	keys := make([]partitionKey, len(partitions))
+	for i, p := range partitions {
+		keys[i] = partitionKey{refIn(f.request.Version >= 13, p.Topic, p.TopicID), p.Index}
+	}
+	readers, errs := c.openReaders(ctx, keys, authz.Consume)
+	f.partitions = slices.Grow(f.partitions, len(partitions))
+	for i, p := range partitions {
+		f.partitions = append(f.partitions, fetchedPartition{
+			wanted: p, offset: p.Offset, limit: int(p.MaxBytes), start: -1, stable: -1, end: -1,
+			committed: f.request.IsolationLevel == readCommitted,
+		})
+		f.partitions[len(f.partitions)-1].begin(c, readers[i], errs[i])
+	}
+}
+
+func (f *fetched) wantsMore() bool {
+	return !f.failed && !f.full && !f.passed && (len(f.partitions) > 0 || f.session != nil) && f.bytes < int(f.request.MinBytes)
+}
+
+// finish leaves the partitions that the answer names.
+func (f *fetched) finish(ctx context.Context, c *conn) {
 	confirmOwner, now := c.front.confirmOwner(ctx), time.Now()
+	named := f.partitions[:0]
 	for i := range f.partitions {
 		p := &f.partitions[i]
 		p.finish(c, confirmOwner, now)
 		if f.showsMarkers {
 			p.hideGapAtEnd()
 		}
+		if f.session != nil && p.err == nil && len(p.batches) == 0 {
+			f.session.Rest(p.wanted, p.reader.log)
+		}
+		if p.hasNews() || !f.plan.Incremental {
+			named = append(named, *p)
+		}
 	}
-	f.ThrottleMillis = c.spend(quota.Consumer, f.bytes)
-	return f
+	f.partitions = named
 }
 
 // showsMarkers recognizes the Reader of segmentio/kafka-go by its pair of versions, which no other client has. It hands markers
@@ -106,7 +140,7 @@ func (c *conn) showsMarkers(req *kmsg.FetchRequest) bool {
 // hideGapAtEnd is for a client that takes an answer without records for an error, unless it is at the end.
 func (p *fetchedPartition) hideGapAtEnd() {
 	if p.err == nil && len(p.batches) == 0 && p.offset == p.end {
-		p.stable, p.end = p.asked, p.asked
+		p.stable, p.end = p.wanted.Offset, p.wanted.Offset
 	}
 }
 
@@ -206,6 +240,7 @@ func (f *fetched) readOnce(ctx context.Context, p *fetchedPartition, room int) b
 	got := f.readEntries(p, room)
 	defer got.Release()
 	r.marker.Begin()
+	r.marker.Share(r.log, r.loaded.Topic.Fetchers().Several())
 	taken := 0
 	for ; taken < len(got.Entries) && (taken == 0 || r.pause() == 0); taken++ {
 		entry := &got.Entries[taken]
@@ -289,8 +324,14 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 			p.err = offsetlog.ErrClosed
 		}
 	}
+	var restingWoken <-chan struct{}
+	if f.session != nil {
+		restingWoken = f.session.Woken()
+	}
 	select {
 	case <-woken:
+		more = true
+	case <-restingWoken:
 		more = true
 	case <-over:
 	case <-ctx.Done():
@@ -299,52 +340,4 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 		f.partitions[i].reader.log.Cancel(&waiters[i])
 	}
 	return more
-}
-
-// encode appends the response. The pieces take over the references of the batches.
-func (f *fetched) encode(w writer) (_ []byte, pieces []piece) {
-	version, next := f.request.Version, f.partitions
-	w.int32(f.ThrottleMillis)
-	if version >= 7 {
-		w.int16(0)
-		w.int32(0) // no session
-	}
-	w.length(len(f.request.Topics))
-	for _, t := range f.request.Topics {
-		if version >= 13 {
-			w.b = append(w.b, t.TopicID[:]...)
-		} else {
-			w.string([]byte(t.Topic))
-		}
-		w.length(len(t.Partitions))
-		for i, p := range next[:len(t.Partitions)] {
-			w.int32(t.Partitions[i].Partition)
-			p.encodeHead(&w, version)
-			for _, batch := range p.batches {
-				pieces = append(pieces, piece{len(w.b), batch})
-			}
-			w.noTags()
-		}
-		next = next[len(t.Partitions):]
-		w.noTags()
-	}
-	w.noTags()
-	return w.b, pieces
-}
-
-func (p *fetchedPartition) encodeHead(w *writer, version int16) {
-	if len(p.batches) > 0 {
-		p.err = nil // the next Fetch meets it again
-	}
-	w.int16(codeOf(p.err))
-	w.int64(p.end)
-	w.int64(max(p.stable, p.start))
-	if version >= 5 {
-		w.int64(p.start)
-	}
-	p.aborted.encode(w)
-	if version >= 11 {
-		w.int32(-1) // no other replica to read from
-	}
-	w.length(p.bytes) // never null, which librdkafka cannot read
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/messaging/ratelimit"
+	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
 )
@@ -117,5 +118,36 @@ func TestAConsumerThatIsBehindGetsEachBatchAndMaySeek(t *testing.T) {
 	}
 	if got != " 0=0 1=1 0=0 1=1 2=2 3=3" {
 		t.Errorf("fetched%s", got)
+	}
+}
+
+func TestConsumersThatAreNearEachOtherShareTheirReads(t *testing.T) {
+	const consumers, batches = 10, 20
+	r := start(t)
+	writer, value := r.dialWith("a"), strings.Repeat("x", 1000)
+	for range batches {
+		produce(writer, "a", batchOf(value))
+	}
+	brokertest.Steps(t, r.Unload(t.Context(), "persistent://public/default/a-partition-0"), nil)
+	var all []*kafkatest.Client
+	for range consumers {
+		all = append(all, r.dial())
+	}
+	before := 0
+	for offset := range int64(batches) {
+		if offset == 1 { // the broker now knows all consumers
+			before = r.bookies.Count(bookietest.Read)
+		}
+		for _, c := range all {
+			get := fetchRequest(offset, "a")
+			get.Topics[0].Partitions[0].PartitionMaxBytes = 1
+			got := listed(t, kafkatest.Call[*kmsg.FetchResponse](c, get).Topics[0].Partitions[0].RecordBatches)
+			if got != fmt.Sprintf(" %d=%s", offset, value) {
+				t.Fatalf("at %d: %.20s", offset, got)
+			}
+		}
+	}
+	if reads := r.bookies.Count(bookietest.Read) - before; reads > 2*batches {
+		t.Errorf("%d reads from the bookies for %d batches", reads, batches)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/bookieclient"
 	"geminga/pkg/testkit/authtest"
+	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
 
@@ -27,8 +28,9 @@ var defaultNamespace = naming.NamespaceName{Tenant: "public", Namespace: "defaul
 // rig is a broker with a Kafka listener without SASL, and one with it.
 type rig struct {
 	*brokertest.Broker
-	t     testing.TB
-	kafka *kafka.Frontend
+	t       testing.TB
+	kafka   *kafka.Frontend
+	bookies *bookietest.Cluster
 }
 
 func start(t testing.TB, change ...func(*brokertest.Options)) *rig {
@@ -43,7 +45,7 @@ func start(t testing.TB, change ...func(*brokertest.Options)) *rig {
 		},
 		Topics: func(core *broker.Core) kafka.TopicAdmin { return admin.NewTopicAdmin(core, nil, false) },
 	})}
-	r.Broker, _ = brokertest.Start(t, append(change, func(o *brokertest.Options) {
+	r.Broker, r.bookies = brokertest.Start(t, append(change, func(o *brokertest.Options) {
 		o.Others, o.Topic.Offsets = []broker.Frontend{r.kafka}, true
 	})...)
 	return r

@@ -47,6 +47,12 @@ type readers struct {
 	turn    int                 // of the fetches
 }
 
+// outdated reports that permissions have changed since the readers were opened.
+func (rs *readers) outdated(c *conn) bool {
+	changes, _ := c.front.core.Catalog.Authorizer.GrantChanges()
+	return changes != rs.grants
+}
+
 // openReaders returns a reader or an error for each partition. It blocks while any has to be opened.
 func (c *conn) openReaders(ctx context.Context, keys []partitionKey, need authz.Need) ([]*partitionReader, []error) {
 	rs := &c.readers

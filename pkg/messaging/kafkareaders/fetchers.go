@@ -123,3 +123,22 @@ func (fs *Fetchers) lowest() int64 {
 	fs.each(func(f *fetcher, _ time.Time) { lowest = min(lowest, f.offset) })
 	return lowest
 }
+
+// Several reports that more than one connection has fetched lately.
+func (fs *Fetchers) Several() bool {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return len(fs.mu.byConnection) > 1
+}
+
+// between returns how many connections will next read one of the offsets from one up to another.
+func (fs *Fetchers) between(from, to int64) (n int) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	for c, f := range fs.mu.byConnection {
+		if from <= f.offset && f.offset < to && !c.Gone() {
+			n++
+		}
+	}
+	return n
+}

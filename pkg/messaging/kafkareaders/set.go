@@ -73,7 +73,10 @@ type Set struct {
 func New(env Env) *Set { return &Set{env: env} }
 
 // SetLog lets the set find the entries of offsets. Until then each reader keeps the whole topic.
-func (s *Set) SetLog(log *offsetlog.Log) { s.log = log }
+func (s *Set) SetLog(log *offsetlog.Log) {
+	s.log = log
+	log.SetReaders(s.Fetchers.between)
+}
 
 func (s *Set) groups() []Group {
 	if s.env.Groups == nil {

@@ -124,6 +124,13 @@ func (v *View) Cached(i int64, max ledger.Limits) []ledger.Entry {
 	return v.shared.Lookup(nil, v.span(i, max))
 }
 
+// Cache keeps what Fetch has returned for i, since so many other readers are expected to ask for it.
+func (v *View) Cache(i int64, entries []ledger.Entry, readers int) {
+	if v.InLog(i) && !v.numbered(i) {
+		v.shared.Cache(entries, readers)
+	}
+}
+
 func (v *View) span(i int64, max ledger.Limits) entrycache.Span {
 	p := v.Position(i)
 	max.Entries = int(min(int64(max.Entries), v.log.Size(v.log.Find(p.Ledger))-int64(p.Entry)))

@@ -44,6 +44,7 @@ type Log struct {
 	oldest  atomic.Pointer[oldestEntry]
 	used    atomic.Bool
 
+	readers atomic.Pointer[ReadersBetween]
 	source  atomic.Uint32
 	trimmed atomic.Pointer[trimmedCount]
 
@@ -107,6 +108,12 @@ const (
 
 // SetSource changes the source, which at first is LogFirst.
 func (l *Log) SetSource(s Source) { l.source.Store(uint32(s)) }
+
+// ReadersBetween returns how many readers will next ask for one of the offsets from one up to another. Any goroutine calls it.
+type ReadersBetween func(from, to int64) int
+
+// SetReaders lets readers that are near each other share what one of them has got from the bookies.
+func (l *Log) SetReaders(between ReadersBetween) { l.readers.Store(&between) }
 
 // Executor returns where the callbacks run that do not run inline. It is a good place to convert entries.
 func (l *Log) Executor() *executor.Executor { return l.exec }

@@ -153,7 +153,29 @@ func (r *request) fetch(f Fetched, i int64, maxBytes int, done func(Fetched, err
 	} else {
 		f.from.compacted, f.from.index = r.view.Compacted.ID, i
 	}
-	r.read(i, ledger.Limits{Entries: maxEntries, Bytes: max(1, maxBytes)}, func(entries []ledger.Entry) {
+	limits := ledger.Limits{Entries: maxEntries, Bytes: max(1, maxBytes)}
+	if entries := r.view.Cached(i, limits); len(entries) > 0 {
+		r.joinChunks(i, entries, finish)
+		return
+	}
+	r.readStored(i, limits, func(entries []ledger.Entry) {
+		r.cacheForOthers(i, entries)
 		r.joinChunks(i, entries, finish)
 	})
+}
+
+// nearReads is how many reads of the same size a reader may be behind to count as near.
+const nearReads = 4
+
+// cacheForOthers keeps entries from the bookies for the readers that will soon ask for them.
+func (r *request) cacheForOthers(i int64, entries []ledger.Entry) {
+	between := r.log.readers.Load()
+	if between == nil {
+		return
+	}
+	first, _, _ := kafkabatch.Offsets(entries[0].Payload.Data)
+	_, next, _ := kafkabatch.Offsets(entries[len(entries)-1].Payload.Data)
+	if others := (*between)(first-nearReads*(next-first), next) - 1; others > 0 {
+		r.view.Cache(i, entries, others)
+	}
 }

@@ -133,6 +133,11 @@ func (r *request) read(i int64, limits ledger.Limits, then func([]ledger.Entry))
 		then(entries)
 		return
 	}
+	r.readStored(i, limits, then)
+}
+
+// readStored is read past the cache.
+func (r *request) readStored(i int64, limits ledger.Limits, then func([]ledger.Entry)) {
 	r.view.Fetch(i, limits, func(entries []ledger.Entry, err error) {
 		r.log.exec.PostFunc(func() {
 			if err != nil {
