@@ -5,6 +5,7 @@ package host
 import (
 	"errors"
 	"io"
+	"os"
 	"time"
 )
 
@@ -14,3 +15,6 @@ func cpuClock(int) (time.Duration, error) { return 0, errors.ErrUnsupported }
 func NewTicker(time.Duration) (io.ReadCloser, error) { return nil, errors.ErrUnsupported }
 
 func connections(int) []connection { return nil }
+
+// Evict needs Linux.
+func Evict(*os.File) error { return errors.ErrUnsupported }

@@ -1,0 +1,97 @@
+package floor
+
+import (
+	"errors"
+	"hash/crc32"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync"
+)
+
+const (
+	backlogBytes = 256 << 20 // more than the processor's caches
+	batchBytes   = 16 << 10  // the default of Kafka's Java producer
+	answerBytes  = 1 << 20
+)
+
+// Backlog returns the CPU seconds that it takes to read so many bytes batch by batch from the page cache, to compute their
+// checksums, and to send them. With relayed it adds a second process's work: to receive them, check them and send them on.
+func Backlog(dir string, bytes float64, relayed bool) (float64, error) {
+	f, err := os.Create(filepath.Join(dir, "floor"))
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _, _ = f.Close(), os.Remove(f.Name()) }()
+	block := make([]byte, answerBytes)
+	for range backlogBytes / answerBytes {
+		if _, err := f.Write(block); err != nil {
+			return 0, err
+		}
+	}
+	first, err := send(f, func(from io.Reader) (float64, error) {
+		if relayed {
+			return send(from, discard)
+		}
+		return discard(from)
+	})
+	return first * bytes / backlogBytes, err
+}
+
+func discard(from io.Reader) (float64, error) {
+	buffer := make([]byte, answerBytes)
+	for {
+		if _, err := from.Read(buffer); errors.Is(err, io.EOF) {
+			return 0, nil
+		} else if err != nil {
+			return 0, err
+		}
+	}
+}
+
+// send copies a backlog to a receiver, and returns its own CPU seconds with those that the receiver reports.
+func send(from io.Reader, receive func(io.Reader) (float64, error)) (float64, error) {
+	server, client, err := connect()
+	if err != nil {
+		return 0, err
+	}
+	var receiver sync.WaitGroup
+	var received float64
+	var receiveErr error
+	receiver.Go(func() {
+		received, receiveErr = receive(client)
+		_ = client.Close()
+	})
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	if f, ok := from.(*os.File); ok {
+		from = io.NewSectionReader(f, 0, backlogBytes)
+	}
+	start := threadCPU()
+	err = copyChecked(server, from)
+	sent := threadCPU() - start
+	server.Close()
+	receiver.Wait()
+	return sent + received, errors.Join(err, receiveErr)
+}
+
+func copyChecked(to io.Writer, from io.Reader) error {
+	answer, table := make([]byte, answerBytes), crc32.MakeTable(crc32.Castagnoli)
+	step := answerBytes
+	if _, file := from.(*io.SectionReader); file {
+		step = batchBytes
+	}
+	for range backlogBytes / answerBytes {
+		for at := 0; at < answerBytes; at += step {
+			if _, err := io.ReadFull(from, answer[at:at+step]); err != nil {
+				return err
+			}
+			crc32.Checksum(answer[at:at+step], table)
+		}
+		if _, err := to.Write(answer); err != nil {
+			return err
+		}
+	}
+	return nil
+}

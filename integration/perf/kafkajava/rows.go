@@ -1,0 +1,193 @@
+package kafkajava
+
+import (
+	"fmt"
+	"maps"
+	"syscall"
+	"time"
+
+	"geminga/integration/perf/host"
+)
+
+const (
+	recordBytes = 1000 // as in Load.java
+	partitions  = 12
+	// passRecords is how much of the backlog one pass reads.
+	passRecords = 2_000_000
+)
+
+// row is one load.
+type row struct {
+	key, title string
+	run        func(t turn) (sample, error)
+	reads      bool // a backlog, as fast as it can
+	manyTopics bool // its partitions would burden the other rows, so it comes after their last round
+}
+
+func rows() []row {
+	return []row{
+		{key: "write", title: "write", run: turn.write},
+		{key: "first", title: "read what was just written, once", reads: true, run: turn.readFirst},
+		{key: "again", title: "read a backlog again", reads: true, run: func(t turn) (sample, error) { return t.read(1, false) }},
+		{key: "groups", title: "five groups read it at once", reads: true, run: func(t turn) (sample, error) { return t.read(5, false) }},
+		{key: "evicted", title: "read it from the disk", reads: true, run: func(t turn) (sample, error) { return t.read(1, true) }},
+		{key: "steady", title: "2,000/s to one consumer", run: steady{partitions: partitions, rate: 2000, consumers: 1}.run},
+		{
+			key: "catch-up", title: "the same, while another reads the backlog",
+			run: steady{partitions: partitions, rate: 2000, consumers: 1, catchUp: true}.run,
+		},
+		{
+			key: "consumers", title: "500/s to 1,000 consumers", manyTopics: true,
+			run: steady{partitions: 1000, rate: 500, consumers: 1000, busy: 1000}.run,
+		},
+		{
+			key: "idle", title: "100/s to a consumer of 5,000 partitions, 10 of them busy", manyTopics: true,
+			run: steady{partitions: 5000, rate: 100, consumers: 1, busy: 10}.run,
+		},
+	}
+}
+
+// sample is what one server has done in one round.
+type sample struct {
+	records, seconds, cpu, stolen float64
+	p99                           float64 // milliseconds
+	floor                         float64 // CPU seconds; 0: unknown
+	events                        host.Events
+}
+
+func (s sample) rate() float64 { return s.records / s.seconds }
+
+// cost is the CPU seconds for a million records, which is a gigabyte.
+func (s sample) cost() float64 { return s.cpu / s.records * 1e6 }
+
+func (s *sample) add(other sample) {
+	s.records += other.records
+	s.seconds += other.seconds
+	s.cpu += other.cpu
+	s.stolen += other.stolen
+}
+
+// turn is a server's turn at a row.
+type turn struct {
+	*server
+	client  *client
+	copies  int
+	seconds int
+}
+
+func (t turn) command(format string, args ...any) string {
+	return t.hosts + " " + fmt.Sprintf(format, args...)
+}
+
+func (t turn) create(topic string, partitions int) error {
+	if t.topics[topic] {
+		return nil
+	}
+	t.topics[topic] = true
+	return t.client.run(t.command("create %s %d %d", topic, partitions, t.copies), nil, nil)
+}
+
+func (t turn) measure(command string) (s sample, err error) {
+	var began time.Time
+	var before host.Usage
+	var stolen float64
+	var events host.Events
+	err = t.client.run(command, func() {
+		events = t.events()
+		began, before, stolen = time.Now(), t.meter.Read(), host.Stolen()
+	}, func(records, p99 float64) {
+		s = sample{
+			records: records, p99: p99, seconds: time.Since(began).Seconds(), cpu: (t.meter.Read().CPU - before.CPU).Seconds(),
+			stolen: host.Stolen() - stolen,
+		}
+		s.events = t.events().Since(events)
+	})
+	return s, err
+}
+
+func (s *server) events() host.Events {
+	if s.count == nil {
+		return nil
+	}
+	events := s.meter.Events()
+	maps.Copy(events, s.count())
+	return events
+}
+
+// write replaces the backlog.
+func (t turn) write() (sample, error) {
+	if t.written > 0 {
+		if err := t.client.run(t.command("delete %s", t.backlog()), nil, nil); err != nil {
+			return sample{}, err
+		}
+	}
+	t.written++
+	if err := t.create(t.backlog(), partitions); err != nil {
+		return sample{}, err
+	}
+	t.unread = true
+	defer syscall.Sync() // or the next turn would pay for writing back this one
+	return t.measure(t.command("write %s %d", t.backlog(), t.seconds))
+}
+
+// readFirst lasts as long as it takes to read all that one round has written.
+func (t turn) readFirst() (sample, error) {
+	if !t.unread {
+		if _, err := t.write(); err != nil {
+			return sample{}, err
+		}
+	}
+	t.unread = false
+	return t.measure(t.command("read %s 1 %d", t.backlog(), 1<<30))
+}
+
+func (t turn) needBacklog() (err error) {
+	if t.written == 0 || t.unread {
+		_, err = t.readFirst()
+	}
+	return err
+}
+
+// read begins again at the start of the backlog until the time is over.
+func (t turn) read(groups int, evict bool) (sum sample, _ error) {
+	if err := t.needBacklog(); err != nil {
+		return sum, err
+	}
+	for sum.seconds < float64(t.seconds) {
+		if evict {
+			if err := t.evict(); err != nil {
+				return sum, err
+			}
+		}
+		pass, err := t.measure(t.command("read %s %d %d", t.backlog(), groups, passRecords))
+		if err != nil {
+			return sum, err
+		}
+		sum.add(pass)
+	}
+	return sum, nil
+}
+
+// steady is a load at a fixed rate.
+type steady struct {
+	partitions, rate, consumers int
+	busy                        int // partitions that get records in turn; 0: the client chooses
+	catchUp                     bool
+}
+
+func (l steady) run(t turn) (sample, error) {
+	topic := fmt.Sprint("steady-", l.partitions)
+	if err := t.create(topic, l.partitions); err != nil {
+		return sample{}, err
+	}
+	command := t.command("steady %s %d %d %d %d", topic, t.seconds, l.rate, l.consumers, l.busy)
+	if !l.catchUp {
+		return t.measure(command)
+	}
+	if err := t.needBacklog(); err != nil {
+		return sample{}, err
+	}
+	s, err := t.measure(command + " " + t.backlog())
+	s.cpu, s.events = 0, nil // most of both belongs to the other reader
+	return s, err
+}

@@ -1,0 +1,215 @@
+package kafkajava
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"geminga/integration/perf/floor"
+	"geminga/integration/perf/peers"
+)
+
+const (
+	warmSeconds, maxWarmRounds = 4, 30
+	// A server is warm when neither its rate nor its CPU time has improved by more than steadyShare in two rounds. A JVM often
+	// pauses for one round, and then goes on improving.
+	steadyShare = 0.1
+	// A round is run again if the host has stolen more than maxStolen of a core, at most maxRepeats times.
+	maxStolen, maxRepeats = 0.1, 1
+)
+
+// Options say what to measure.
+type Options struct {
+	Bins        []string // directories of builds; the first one is compared with Kafka
+	Cache, Data string
+	Copies      int
+	Rows        []string // keys; none: all
+	Rounds      int
+	Round       time.Duration
+	Progress    io.Writer
+}
+
+type series struct {
+	Options
+	client  *client
+	servers []*server // Kafka is the last
+	results []*result
+}
+
+// result is one row of the table.
+type result struct {
+	row
+	rounds   [][]sample // of each server
+	unsteady []string   // what makes it less sure
+}
+
+// Run writes a table in Markdown.
+func Run(ctx context.Context, o Options, table io.Writer) (err error) {
+	s := &series{Options: o}
+	if err := s.choose(); err != nil {
+		return err
+	}
+	s.Data, err = os.MkdirTemp(o.Data, "geminga-perf-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.stop()) }()
+	if err := s.start(ctx); err != nil {
+		return err
+	}
+	many := slices.IndexFunc(append(slices.Clone(s.results), &result{row: row{manyTopics: true}}),
+		func(r *result) bool { return r.manyTopics })
+	if err := s.measure(s.results[:many]); err != nil {
+		return err
+	}
+	for i := many; i < len(s.results) && err == nil; i++ {
+		err = s.measure(s.results[i : i+1])
+	}
+	s.print(table)
+	return err
+}
+
+func (s *series) choose() error {
+	var keys []string
+	for _, r := range rows() {
+		keys = append(keys, r.key)
+		if len(s.Rows) == 0 || slices.Contains(s.Rows, r.key) {
+			s.results = append(s.results, &result{row: r, rounds: make([][]sample, len(s.Bins)+1)})
+		}
+	}
+	for _, key := range s.Rows {
+		if !slices.Contains(keys, key) {
+			return fmt.Errorf("no row is called %q; there are %v", key, keys)
+		}
+	}
+	return nil
+}
+
+func (s *series) start(ctx context.Context) error {
+	classpath, err := peers.Kafka().Fetch(ctx, s.Cache)
+	if err != nil {
+		return err
+	}
+	for i := range len(s.Bins) + 1 {
+		dir, err := os.MkdirTemp(s.Data, "server-")
+		if err != nil {
+			return err
+		}
+		var started *server
+		if i < len(s.Bins) {
+			started, err = startGeminga(ctx, s.nameOf(i), s.Bins[i], dir, s.Copies)
+		} else {
+			started, err = startKafka(ctx, s.Cache, dir, s.Copies)
+		}
+		if err != nil {
+			return err
+		}
+		s.servers = append(s.servers, started)
+	}
+	s.client, err = startClient(ctx, classpath, s.Data)
+	return err
+}
+
+func (s *series) nameOf(build int) string {
+	if build == 0 {
+		return "Geminga"
+	}
+	return s.Bins[build]
+}
+
+func (s *series) stop() (err error) {
+	if s.client != nil && s.client.process.Process != nil {
+		s.client.stop()
+	}
+	for _, server := range s.servers {
+		err = errors.Join(err, server.stop())
+	}
+	return errors.Join(err, os.RemoveAll(s.Data))
+}
+
+func (s *series) measure(results []*result) error {
+	for _, r := range results {
+		for _, server := range s.servers {
+			if err := s.warm(r, server); err != nil {
+				return err
+			}
+		}
+	}
+	for round := range s.Rounds {
+		for _, r := range results {
+			for n := range s.servers {
+				i := (n + round) % len(s.servers) // each is first in turn
+				measured, err := s.round(r, s.servers[i])
+				if err != nil {
+					return err
+				}
+				r.rounds[i] = append(r.rounds[i], measured)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *series) take(r *result, at *server, seconds int, purpose string) (sample, error) {
+	got, err := r.run(turn{server: at, client: s.client, copies: s.Copies, seconds: seconds})
+	if err != nil {
+		return got, fmt.Errorf("%s, %s: %w", r.key, at.name, err)
+	}
+	fmt.Fprintf(s.Progress, "%s, %s, %s: %.0f/s for %.0f s, CPU %.3g, p99 %.1f ms, %.2f cores stolen\n", r.key, at.name, purpose,
+		got.rate(), got.seconds, got.cost(), got.p99, got.stolen/got.seconds)
+	return got, nil
+}
+
+func (s *series) warm(r *result, at *server) error {
+	if r.key == "first" { // it would write a backlog each time, and the other rows warm up what it uses
+		return nil
+	}
+	var earlier []sample
+	for i := range maxWarmRounds {
+		got, err := s.take(r, at, warmSeconds, "warming up")
+		if err != nil || i >= 2 && !got.improvesOn(earlier[i-2]) {
+			return err
+		}
+		earlier = append(earlier, got)
+	}
+	r.unsteady = append(r.unsteady, at.name+" was not steady after its warm-up")
+	return nil
+}
+
+func (s sample) improvesOn(earlier sample) bool {
+	return s.rate() > (1+steadyShare)*earlier.rate() || s.cost() < (1-steadyShare)*earlier.cost()
+}
+
+func (s *series) round(r *result, at *server) (sample, error) {
+	for repeats := 0; ; repeats++ {
+		got, err := s.take(r, at, int(s.Round.Seconds()), "round")
+		if err != nil {
+			return got, err
+		}
+		disturbed := got.stolen > maxStolen*got.seconds
+		if disturbed && repeats < maxRepeats {
+			continue
+		}
+		if disturbed {
+			r.unsteady = append(r.unsteady, fmt.Sprintf("the host stole %.2f cores from %s", got.stolen/got.seconds, at.name))
+		}
+		if at == s.servers[0] {
+			got.floor, err = s.floorOf(r, got)
+		}
+		return got, err
+	}
+}
+
+func (s *series) floorOf(r *result, got sample) (float64, error) {
+	switch {
+	case r.reads:
+		return floor.Backlog(s.Data, got.records*recordBytes, s.Copies > 1)
+	case got.events != nil:
+		return floor.Measure(s.Data, got.events, got.seconds)
+	}
+	return 0, nil
+}
