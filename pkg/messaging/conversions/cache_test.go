@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/kafkatest"
 )
 
@@ -19,7 +19,7 @@ func entryAt(offset int64, value string) []byte {
 func shared(a, b []byte) bool { return &a[0] == &b[0] }
 
 func TestOnlyTheSameEntryOfTheSameLogIsShared(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var c Cache
 		value := strings.Repeat("x", minEntry)
 		first := c.Fetched("log", entryAt(1, value))
@@ -42,7 +42,7 @@ func TestOnlyTheSameEntryOfTheSameLogIsShared(t *testing.T) {
 }
 
 func TestTheCacheForgetsWithTimeAndWithBytes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var c Cache
 		value := strings.Repeat("x", 1<<20)
 		first := c.Fetched(1, entryAt(0, value))

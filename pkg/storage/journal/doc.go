@@ -116,5 +116,6 @@
 //   - The methods survey, used, identify and replay of recovery must not write, because Reader uses them
 //     (TestReaderAgreesWithRecovery).
 //   - ReadPiece may check only the blocks that it needs (blocks.go). Use ReadCopy to learn whether a record is whole.
+//   - ReadUnchecked checks nothing. It is for callers whose bytes have checksums of their own.
 //   - Truncated records are gone, but compacted ones are kept. Compact only committed records.
 package journal
