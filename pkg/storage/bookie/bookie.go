@@ -184,7 +184,7 @@ func (b *Bookie) assemble() {
 		self: b.self, client: b.client, readOnly: &b.readOnly, log: b.log,
 	}
 	b.member = member{
-		deps: metagroup.Deps{Opts: d.Opts, Links: d.Links, Reserve: d.Reserve, OnReady: func(leading bool) {
+		deps: metagroup.Deps{Closing: b.ctx, Opts: d.Opts, Links: d.Links, Reserve: d.Reserve, OnReady: func(leading bool) {
 			b.metrics.Elections.Add(oneIf(leading))
 			b.auditor.wakeUp()
 		}},

@@ -36,6 +36,7 @@ type Group struct {
 
 // Deps is what a replica of the metadata group is opened with.
 type Deps struct {
+	Closing context.Context // ends when the bookie closes; may be nil
 	Opts    *settings.Options
 	Links   *peers.Links
 	Reserve *datadir.Reserve
@@ -152,7 +153,7 @@ func Open(d Deps) (_ *Group, err error) {
 			}
 			d.OnReady(leading)
 		},
-		Abstains: d.Joining,
+		Abstains: d.Joining, Closing: d.Closing,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("metadata group: %w", err)

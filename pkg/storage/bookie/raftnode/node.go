@@ -75,6 +75,7 @@ type Options struct {
 	Abstains  bool              // it takes no part in elections
 	Admits    func(string) bool // see Transport
 	Preferred bool              // it campaigns first after a start
+	Closing   context.Context   // ends when the bookie closes; may be nil
 }
 
 func raftConfig(self string, timeout time.Duration, o settings.RaftOptions) *raft.Config {
@@ -114,6 +115,9 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 	if no.Log != nil {
 		n.Transport.schedule = &schedule{committed: func() uint64 { return n.Raft.CommitIndex() }, voters: n.Voters}
 		logs = scheduledStore{logs, n.Transport.schedule}
+	}
+	if no.Closing != nil { // raft stores its term as it starts, and would wait for a full disk before anybody can close this node
+		defer context.AfterFunc(no.Closing, func() { n.Health.Fail(fault.ErrStopped) })()
 	}
 	var r *raft.Raft
 	err := fault.CatchPanic(func() (err error) { // raft panics on a gap between snapshot and log

@@ -58,7 +58,7 @@ type Deps struct {
 	Reserve  *datadir.Reserve
 }
 
-func openReplica(d Deps, info metadata.GroupInfo, failed func(ledger.GroupID, error)) (*Replica, error) {
+func openReplica(closing context.Context, d Deps, info metadata.GroupInfo, failed func(ledger.GroupID, error)) (*Replica, error) {
 	jg := d.Journal.Group(uint32(info.ID))
 	if err := grouplog.CheckSalvaged(jg, &info, d.Links.Self.BookieID); err != nil {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)
@@ -114,6 +114,7 @@ func openReplica(d Deps, info metadata.GroupInfo, failed func(ledger.GroupID, er
 		Admits:    g.admits,
 		Abstains:  g.joining(),
 		Preferred: slices.Index(info.Replicas, self) == 0,
+		Closing:   closing,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)

@@ -26,7 +26,7 @@ type Set struct {
 	fail   func(error)                                                            // ends the whole bookie
 	Opened func(*Replica)                                                         // called for each replica that starts
 	Ask    func(ctx context.Context, id string) (*bookiepb.StatusResponse, error) // another bookie's status
-	Ctx    context.Context                                                        // of recoveries
+	Ctx    context.Context                                                        // ends when the bookie closes
 	// returns nil if the current record does not name this bookie
 	Confirm func(ledger.GroupID) error
 	// groups from this id on are newer than the journal's damage; 0: unknown

@@ -114,7 +114,7 @@ func (set *Set) startRecoveryLocked(s *slot, owner func(context.Context)) {
 // open tries once to open a replica. It returns the state that the caller has to recover it from, if any.
 func (set *Set) open(id ledger.GroupID) replicaState {
 	info := *set.peek(id).record
-	g, err := openReplica(set.deps, info, set.Failed)
+	g, err := openReplica(set.Ctx, set.deps, info, set.Failed)
 	if err != nil {
 		return set.handle(id, fault.Judge(err), err)
 	}
@@ -128,6 +128,9 @@ func (set *Set) open(id ledger.GroupID) replicaState {
 	if !keep {
 		err := g.Health.Err() // before closing adds an error of its own
 		g.close(context.Background())
+		if errors.Is(err, fault.ErrStopped) {
+			return absent
+		}
 		return set.handle(id, fault.JudgeFinal(err), err)
 	}
 	set.Opened(g)

@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -81,4 +84,27 @@ func openSolo(t *testing.T, o *settings.Options, opened func(*Replica)) *Set {
 	set.Ensure(metadata.GroupInfo{ID: 1, Replicas: []string{"a"}})
 	storagetest.Eventually(t, "it leads", set.Get(1).IsReady)
 	return set
+}
+
+// Raft stores its term as it starts, and a term waits for space.
+func TestAReplicaThatStartsOnAFullDiskLetsItsBookieClose(t *testing.T) {
+	disk := simdisk.NewInject(simdisk.NewMem())
+	o := &settings.Options{FS: disk, DataDir: "/data"}
+	o.EnsureDefaults()
+	first := openSolo(t, o, func(*Replica) {})
+	first.Close(t.Context())
+
+	set := NewSet(first.deps, "a", func(err error) { t.Error(err) })
+	ctx, closeBookie := context.WithCancel(t.Context())
+	set.Ctx, set.Opened = ctx, func(*Replica) { t.Error("the replica runs without its term on the disk") }
+	full := disk.FailIf(simdisk.Kinds(simdisk.OpWrite), syscall.ENOSPC)
+	defer disk.Heal()
+	var ended atomic.Bool
+	go func() {
+		set.Ensure(metadata.GroupInfo{ID: 1, Replicas: []string{"a"}})
+		ended.Store(true)
+	}()
+	<-full.Reached()
+	closeBookie()
+	storagetest.Eventually(t, "the start is abandoned", ended.Load)
 }
