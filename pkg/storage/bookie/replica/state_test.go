@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -97,7 +96,7 @@ func TestAReplicaThatStartsOnAFullDiskLetsItsBookieClose(t *testing.T) {
 	set := NewSet(first.deps, "a", func(err error) { t.Error(err) })
 	ctx, closeBookie := context.WithCancel(t.Context())
 	set.Ctx, set.Opened = ctx, func(*Replica) { t.Error("the replica runs without its term on the disk") }
-	full := disk.FailIf(simdisk.Kinds(simdisk.OpWrite), syscall.ENOSPC)
+	full := disk.FailIf(simdisk.Kinds(simdisk.OpWrite), vfs.ErrNoSpace)
 	defer disk.Heal()
 	var ended atomic.Bool
 	go func() {
