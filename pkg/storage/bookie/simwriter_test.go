@@ -163,9 +163,10 @@ func (s *sim) stream(ctx context.Context, rng *rand.Rand, hint string, l *simLed
 		return false, ""
 	}
 	l.mu.Lock()
-	waiting := len(l.batches) - l.acked
-	first := len(l.entries(l.acked))
-	for _, batch := range l.batches[l.acked:] {
+	batches, first := l.batches[l.acked:], len(l.entries(l.acked))
+	l.mu.Unlock() // a send may wait, and virtual time stands still while anybody waits for a lock
+	waiting := len(batches)
+	for _, batch := range batches {
 		if err := stream.Send(&bookiepb.AppendRequest{
 			Commands: storagetest.Append(l.id, simEpochOfWriter, ledger.EntryID(first), batch...),
 		}); err != nil {
@@ -173,7 +174,6 @@ func (s *sim) stream(ctx context.Context, rng *rand.Rand, hint string, l *simLed
 		}
 		first += len(batch)
 	}
-	l.mu.Unlock()
 	for {
 		resp, err := stream.Recv()
 		if err != nil {
