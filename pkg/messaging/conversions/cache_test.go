@@ -53,6 +53,8 @@ func TestTheCacheForgetsWithTimeAndWithBytes(t *testing.T) {
 			t.Error("it holds more than two generations")
 		}
 		time.Sleep(2*generationTime + 1)
+		c.mu.Lock()
+		defer c.mu.Unlock()
 		if c.newer != nil || c.older != nil || c.timer != nil {
 			t.Error("an idle cache still holds memory or a timer")
 		}
