@@ -1,8 +1,11 @@
 package subscription
 
 import (
+	"cmp"
 	"testing"
 	"time"
+
+	"geminga/pkg/sys/executor"
 )
 
 // A client with a backlog gives half of its permits back at each pause. What it then has follows its pace, within the limits.
@@ -32,6 +35,27 @@ func TestAllowanceFollowsThePace(t *testing.T) {
 		}
 		if fullest < c.least || fullest > c.most {
 			t.Errorf("%s: it had %d messages", name, fullest)
+		}
+	}
+}
+
+func TestEachTypeOfConsumerHasItsOwnAllowance(t *testing.T) {
+	pool := executor.NewPool(executor.Options{Threads: 1})
+	defer pool.Close()
+	exec := pool.Next()
+	for _, c := range []struct {
+		kind              Type
+		shared, keyShared int
+		want              int64
+	}{{Shared, 1, 2, 1}, {KeyShared, 1, 2, 2}, {Shared, 0, 2, 0}, {KeyShared, 1, 0, 0}, {Exclusive, 1, 2, 0}, {Failover, 1, 2, 0}} {
+		got := make(chan int64)
+		exec.PostFunc(func() {
+			o := Options{SharedPermitAllowanceBytes: c.shared, KeySharedPermitAllowanceBytes: c.keyShared}
+			consumer := newConsumer(newTestSubscription(exec, o, newFakeCursor()), &Request{Type: c.kind, ConsumerName: "c"})
+			got <- cmp.Or(consumer.allowance, &allowance{}).maxBytes
+		})
+		if bytes := <-got; bytes != c.want {
+			t.Errorf("%+v: an allowance of %d bytes", c, bytes)
 		}
 	}
 }
