@@ -154,7 +154,7 @@ var layout = map[string]rules{
 	"frontend/kafka/coordinator": {
 		"auth authz backup group groupoffsets kafkareaders manifest metadata naming statelog versionedkey", true, true,
 	},
-	"frontend/kafka/fetchsession": {"offsetlog", false, true},
+	"frontend/kafka/fetchsession": {"lifetime offsetlog", false, true},
 	"frontend/kafka/group":        {"recordcodec", false, false},
 	"frontend/kafka/operate": {
 		"auth authz catalog coordinator group kafkaadmin naming policy sharing topicconfig", false, false,

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/sys/lifetime"
 )
 
 // Kafka's error codes. After each the client begins a new session.
@@ -220,10 +221,7 @@ func (s *Session) noteWoken(p *Partition) {
 	s.mu.Lock()
 	s.woken = append(s.woken, p)
 	s.mu.Unlock()
-	select {
-	case s.signal <- struct{}{}:
-	default:
-	}
+	lifetime.Signal(s.signal)
 }
 
 // Woken gets a value when TakeWoken may have something.
