@@ -43,6 +43,7 @@ func handleJoinGroup(ctx context.Context, c *conn, req *kmsg.JoinGroupRequest) k
 		}
 		join.Topics = append(join.Topics, topic.String())
 	}
+	join.Known = c.knownTopics(ctx, req.Group, names)
 	r, err := c.front.groups.Join(ctx, c.groupCaller(), join)
 	resp.ErrorCode = c.groupCode(r.Code, err)
 	if err == nil {
@@ -55,6 +56,18 @@ func handleJoinGroup(ctx context.Context, c *conn, req *kmsg.JoinGroupRequest) k
 		})
 	}
 	return resp
+}
+
+// knownTopics leaves out the topics that cannot be described, so that none of them keeps a member from its other topics.
+func (c *conn) knownTopics(ctx context.Context, groupID string, names []string) group.Topics {
+	known := group.Topics{}
+	ref := func(i int) topicRef { return topicRef{name: names[i]} }
+	for i, t := range c.consumableTopics(ctx, reading(groupID), len(names), ref) {
+		if t.err == nil {
+			known[names[i]] = t.Topic
+		}
+	}
+	return known
 }
 
 // subscribedNames reads the topics from a consumer's metadata. Every version of it begins with its number and the topics, and

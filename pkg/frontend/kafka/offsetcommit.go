@@ -30,6 +30,7 @@ func (c *conn) commitOffsets(
 	commit := group.Commit{
 		Member:    group.Member{Group: req.Group, ID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.Generation},
 		Retention: time.Duration(min(max(req.RetentionTimeMillis, 0), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond,
+		Known:     group.Topics{},
 	}
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	ref := func(i int) topicRef {
@@ -37,6 +38,7 @@ func (c *conn) commitOffsets(
 	}
 	for i, topic := range c.consumableTopics(ctx, reading(req.Group), len(req.Topics), ref) {
 		t := &req.Topics[i]
+		name := cmp.Or(t.Topic, c.front.shownName(topic.Name))
 		answer := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			code := cmp.Or(refusal, c.offsetCode(topic, p.Partition))
@@ -44,6 +46,7 @@ func (c *conn) commitOffsets(
 				code = int16(group.OffsetMetadataTooLarge)
 			}
 			if code == 0 {
+				commit.Known[name] = topic.Topic
 				commit.Offsets = append(commit.Offsets, group.Offset{
 					Topic: topic.Name, TopicID: topic.ID, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
 					Metadata: orEmpty(p.Metadata),

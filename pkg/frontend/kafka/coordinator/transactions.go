@@ -26,8 +26,8 @@ func (c *Coordinator) CommitIn(
 	if err != nil {
 		return 0, err
 	}
-	return onPartition(ctx, c, groupAt{p, r.Group}, who.committing(), func(p *partition, _ time.Time, answer func(group.Code)) {
-		answer(p.Machine.CommitIn(t, r))
+	return onPartition(ctx, c, groupAt{p, r.Group}, who.committing(), func(p *partition, now time.Time, answer func(group.Code)) {
+		answer(p.Machine.CommitIn(now, t, r))
 	})
 }
 

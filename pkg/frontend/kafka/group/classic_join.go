@@ -19,7 +19,7 @@ type Join struct {
 	Opaque                           bool       // the metadata is not a consumer's, so Topics says nothing
 	RequireID                        bool       // the client understands MemberIDRequired
 	CanSkipAssignment                bool       // the client understands JoinResult.SkipAssignment
-	Known                            Topics     // see JoinResult.Unknown
+	Known                            Topics     // what Topics stand for now; see also JoinResult.Unknown
 }
 
 // JoinResult answers a Join.
@@ -61,6 +61,7 @@ func (s *Groups) Join(now time.Time, r Join, answer func(JoinResult)) {
 	default:
 		c.add(now, &r, answer)
 	}
+	c.followTopics(r.Known)
 }
 
 // memberID begins as in Kafka, where tools show it. The cut leaves room in a string of the protocol.

@@ -160,6 +160,9 @@ func (c *consumers) advance(now time.Time, m *consumer, r *ConsumerHeartbeat) Co
 	if !sameStored(m, &before) {
 		c.store(m)
 	}
+	for _, t := range m.topics {
+		c.followTopic(t.Name, t)
+	}
 	result := ConsumerResult{MemberID: m.id, Epoch: m.epoch, Interval: c.set.opts.ConsumerHeartbeatInterval}
 	if !c.settled(m) {
 		result.Interval = min(result.Interval, reconcileInterval)

@@ -16,6 +16,7 @@
 //	guest     a classic member among consumers             mixed.go, mixed_convert.go, mixed_wire.go
 //	sharers   share groups                                 sharers.go, sharers_admin.go, sharers_records.go
 //	offsets   commits, their deletion and expiry           offsets.go
+//	topic ids members that outlast their topic            recreated.go
 //	pending   offsets in open transactions                 pending.go
 //	positions what topics keep for the groups              positions.go, subscribed.go
 //	records   what is stored, and its format               records.go

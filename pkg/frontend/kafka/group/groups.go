@@ -41,10 +41,11 @@ type group struct {
 	isConsumer bool      // its members are in consumers, or were
 	changedAt  time.Time // see membersChanged; zero: it never had members
 	offsets    map[string]*topicOffsets
-	subscribed map[string]bool   // the topics that members subscribe to, or did; see subscribed.go
-	pending    map[int64]pending // by producer
-	owners     []string          // see owners.go
-	scope      *Scope            // nil: to be computed
+	subscribed map[string]bool    // the topics that members subscribe to, or did; see subscribed.go
+	topicIDs   map[string]TopicID // of the subscribed topics; see recreated.go
+	pending    map[int64]pending  // by producer
+	owners     []string           // see owners.go
+	scope      *Scope             // nil: to be computed
 	due        time.Time
 	revision   uint64 // see Groups.Revision
 }
@@ -63,6 +64,7 @@ func (s *Groups) getOrAdd(id string) *group {
 	if g == nil {
 		g = &group{set: s, id: id, offsets: map[string]*topicOffsets{}, pending: map[int64]pending{}, revision: 1}
 		g.subscribed = map[string]bool{}
+		g.topicIDs = map[string]TopicID{}
 		g.classic = classic{group: g, members: map[string]*classicMember{}, pending: map[string]time.Time{}}
 		g.consumers = consumers{group: g, members: map[string]*consumer{}}
 		g.sharers = sharers{group: g, members: map[string]*sharer{}, topics: map[string]TopicID{}, reserved: map[string]time.Time{}}

@@ -251,7 +251,7 @@ func TestAGuestAloneInItsTopic(t *testing.T) {
 		}
 	}
 	stale := Commit{Member: Member{Group: "g", ID: guest.ID, Generation: guest.Generation - 1}}
-	if a, b := f.s.Commit(f.now, stale), f.s.CommitIn(Transaction{}, stale); a != IllegalGeneration || b != a {
+	if a, b := f.s.Commit(f.now, stale), f.s.CommitIn(f.now, Transaction{}, stale); a != IllegalGeneration || b != a {
 		t.Errorf("commits of an old generation: %d and %d", a, b)
 	}
 

@@ -28,6 +28,7 @@ type Commit struct {
 	Member
 	Retention time.Duration // instead of Options.OffsetsRetention, if positive
 	Offsets   []Offset
+	Known     Topics // those of the offsets
 }
 
 type topicOffsets struct {
@@ -45,6 +46,7 @@ type committed struct {
 
 // Commit stores all offsets or none.
 func (s *Groups) Commit(now time.Time, r Commit) Code {
+	s.expelReadersOfDeleted(now, r)
 	if code := s.checkCommit(now, r); code != OK || len(r.Offsets) == 0 {
 		return code
 	}

@@ -43,7 +43,8 @@ func (e *recentEnds) has(t Transaction) bool {
 
 // CommitIn stores offsets, all or none, that count when their transaction commits. A producer that names no member is not
 // checked.
-func (s *Groups) CommitIn(t Transaction, r Commit) Code {
+func (s *Groups) CommitIn(now time.Time, t Transaction, r Commit) Code {
+	s.expelReadersOfDeleted(now, r)
 	switch code := s.checkProducer(r); {
 	case code != OK || len(r.Offsets) == 0:
 		return code

@@ -41,8 +41,8 @@ func TestOffsetsInTransactions(t *testing.T) {
 		return Commit{Member: Member{Group: "g", Generation: -1}, Offsets: []Offset{{Topic: "t", Partition: partition, Offset: offset}}}
 	}
 	in := func(serial uint64, r Commit, want Code) step {
-		return func(s *Groups, _ time.Time) {
-			if code := s.CommitIn(Transaction{ProducerID: 1, Serial: serial}, r); code != want {
+		return func(s *Groups, now time.Time) {
+			if code := s.CommitIn(now, Transaction{ProducerID: 1, Serial: serial}, r); code != want {
 				t.Errorf("code %d instead of %d", code, want)
 			}
 		}

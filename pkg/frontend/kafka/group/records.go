@@ -56,6 +56,7 @@ func (s *Groups) Snapshot() []byte {
 		for _, topic := range slices.Sorted(maps.Keys(g.subscribed)) {
 			c.offsetRemoved(g.id, topic, subscribedPartition)
 		}
+		g.snapshotTopicIDs(&c)
 		for _, role := range g.owners {
 			c.offsetRemoved(g.id, role, ownerPartition)
 		}
@@ -254,6 +255,8 @@ func (c *codec) consumer(group string, m *consumer) {
 // applyWrapped takes the fields of a record that removes an offset, and reports whether they could be read.
 func (g *group) applyWrapped(fields string, partition int32) bool {
 	switch partition {
+	case topicIDPartition:
+		return g.applyTopicID(fields)
 	case guestPartition:
 		return g.applyGuest(fields)
 	case shareHeaderPartition:

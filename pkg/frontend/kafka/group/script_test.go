@@ -181,7 +181,7 @@ func (s *script) runOnOffsets(name string, from Member) {
 	case "commit":
 		o := Offset{Topic: topic[:1], TopicID: idOf(topic), Partition: atoi(partition), Offset: int64(atoi(s.arg("offset", "0")))}
 		o.Metadata = strings.Repeat("m", int(atoi(s.arg("metadata", "0"))))
-		s.say("%s", codeNames[s.s.Commit(s.now, Commit{from, s.duration(s.arg("retention", "0s")), []Offset{o}})])
+		s.say("%s", codeNames[s.s.Commit(s.now, Commit{from, s.duration(s.arg("retention", "0s")), []Offset{o}, nil})])
 	case "offsets":
 		offsets, code := s.s.Offsets(from)
 		s.say("%s", codeNames[code])

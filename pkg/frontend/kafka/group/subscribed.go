@@ -38,6 +38,7 @@ func (g *group) applySubscribed(topic string, partition int32) {
 		g.subscribed[topic] = true
 	case forgottenPartition:
 		delete(g.subscribed, topic)
+		delete(g.topicIDs, topic)
 	}
 }
 
