@@ -29,6 +29,7 @@ type Schemas struct {
 	registry   *schema.Registry
 	policies   *policyWatch
 	namespaces *Namespaces
+	checkTopic func(context.Context, naming.TopicName) error
 }
 
 // SchemaRegistry returns the schemas of all topics.
@@ -38,6 +39,25 @@ func (s *Schemas) SchemaRegistry() *schema.Registry { return s.registry }
 func (s *Schemas) SchemaStrategy(ctx context.Context, name naming.TopicName) (schema.Strategy, error) {
 	_, p, err := s.policies.policiesOf(ctx, name)
 	return p.SchemaStrategy, cmp.Or(err, s.namespaces.checkNamespace(ctx, name.NamespaceName()))
+}
+
+// ForceDeleteSchema removes all versions. Their numbers begin again only if the topic does not exist: its messages carry them,
+// and would be decoded by another schema.
+func (s *Schemas) ForceDeleteSchema(ctx context.Context, name naming.TopicName) error {
+	id := schema.IDOf(name)
+	err := s.checkTopic(ctx, name.Partitioned())
+	if errors.Is(err, ErrNoSuchTopic) {
+		_, err = s.registry.Delete(ctx, id, true)
+		return err
+	}
+	if err != nil {
+		return err
+	}
+	exists, err := s.registry.Exists(ctx, id)
+	if exists {
+		_, err = s.registry.Delete(ctx, id, false)
+	}
+	return err
 }
 
 // ProducerSchema returns the version under which messages of a schema are published; declared is nil for none.

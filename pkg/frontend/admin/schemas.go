@@ -148,12 +148,13 @@ func (c schemaCall) find(ctx context.Context) error {
 }
 
 func (c schemaCall) delete(ctx context.Context) error {
-	force, _ := strconv.ParseBool(c.r.URL.Query().Get("force"))
-	if !force { // it leaves a key, which nothing would ever remove if there is no namespace
-		if _, err := c.broker.SchemaStrategy(ctx, c.topic); err != nil {
-			return err
-		}
+	if force, _ := strconv.ParseBool(c.r.URL.Query().Get("force")); force {
+		return c.answer(http.StatusOK, schemaVersion{-1}, c.broker.ForceDeleteSchema(ctx, c.topic))
 	}
-	version, err := c.registry.Delete(ctx, c.id, force)
+	// The deletion leaves a key, which nothing would ever remove if there is no namespace.
+	if _, err := c.broker.SchemaStrategy(ctx, c.topic); err != nil {
+		return err
+	}
+	version, err := c.registry.Delete(ctx, c.id, false)
 	return c.answer(http.StatusOK, schemaVersion{version}, err)
 }

@@ -26,6 +26,11 @@ func (b *registryBroker) SchemaStrategy(_ context.Context, name naming.TopicName
 	return schema.Full, nil
 }
 
+func (b *registryBroker) ForceDeleteSchema(ctx context.Context, name naming.TopicName) error {
+	_, err := b.registry.Delete(ctx, schema.IDOf(name), true)
+	return err
+}
+
 // Codes, and the bodies of successes, are those of Pulsar 4.2.4 unless a comment gives its answer.
 func TestSchemaRoutes(t *testing.T) {
 	bookies := bookietest.New(bookietest.Options{})
