@@ -78,7 +78,7 @@ func showGroup(ctx context.Context, c session.Call) error {
 	c.Warn(g.Warnings...)
 	return c.Show(g, func() {
 		protocol := g.Type
-		if g.ProtocolType != "" && g.ProtocolType != "consumer" {
+		if g.ProtocolType != "" && g.ProtocolType != "consumer" && g.ProtocolType != g.Type {
 			protocol += ", for " + g.ProtocolType
 		}
 		c.Out.Fields("Group", g.ID, "State", g.State, "Protocol", protocol, "Assignor", g.Assignor,
