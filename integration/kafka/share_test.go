@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,10 +16,15 @@ import (
 
 func beginAtEarliest(ctx context.Context, t *testing.T, cl *kgo.Client, groupID string) {
 	t.Helper()
+	configureGroup(ctx, t, cl, groupID, "share.auto.offset.reset", "earliest")
+}
+
+func configureGroup(ctx context.Context, t *testing.T, cl *kgo.Client, groupID, name, value string) {
+	t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: groupID,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
 	}}
 	if r := testkit.Must[*kmsg.IncrementalAlterConfigsResponse](t)(req.RequestWith(ctx, cl)).Resources[0]; r.ErrorCode != 0 {
 		t.Fatalf("configure %s: error %d", groupID, r.ErrorCode)
@@ -70,5 +76,39 @@ func TestShareGroupsAreAdministeredOnAnyBroker(t *testing.T) {
 	testkit.AllSucceed(t, client.DeleteKafkaGroup(s.ctx(), id, nil))
 	if left := s.backlog(s.brokers[0], "t", id); left >= 0 {
 		t.Errorf("the deleted group has a subscription with a backlog of %d", left)
+	}
+}
+
+func TestAShareGroupThatIsRestoredWithItsTopicGetsNoAbortedRecord(t *testing.T) {
+	t.Parallel()
+	const id = "a/b c"
+	sets := []string{"objectStores=local=file://" + t.TempDir(), "transactionCoordinatorEnabled=true"}
+	s, into := standaloneForGroups(t, sets...), standaloneForGroups(t, sets...)
+	s.createTopic("t")
+	beginAtEarliest(s.ctx(), t, s.client(), id)
+	configureGroup(s.ctx(), t, s.client(), id, "share.isolation.level", "read_committed")
+	s.fill("t", 1)
+	s.acceptShared(id, "t", groupPartitions)
+	open := s.client(kgo.TransactionalID("open"))
+	testkit.AllSucceed(t, open.BeginTransaction(),
+		open.ProduceSync(s.ctx(), &kgo.Record{Topic: "t", Value: []byte("aborted")}).FirstErr(),
+		s.client().ProduceSync(s.ctx(), &kgo.Record{Topic: "t", Value: []byte("next")}).FirstErr())
+	job := func(at *groupSite, r adminclient.BackupRequest) adminclient.BackupResult {
+		return testkit.Must[adminclient.BackupResult](t)(testkit.BackupJob(s.ctx(), at.brokers[0], r))
+	}
+	part := adminclient.BackupRequest{Kind: "restore", Only: "public/default"}
+	part.Backup = job(s, adminclient.BackupRequest{Kind: "backup"}).Backup.ID
+	job(into, part)
+
+	fetches := into.client(kgo.ShareGroup(id), kgo.ConsumeTopics("t")).PollFetches(s.ctx())
+	testkit.AllSucceed(t, fetches.Err())
+	if got := string(fetches.Records()[0].Value); got != "next" {
+		t.Errorf("the restored group goes on with %q", got)
+	}
+
+	configureGroup(s.ctx(), t, s.client(), id, "share.delivery.count.limit", "9")
+	part.As = "public/copy"
+	if notes := fmt.Sprint(job(s, part).Restored.Notes); !strings.Contains(notes, "keep their present configs") {
+		t.Errorf("a restore beside changed configs notes %s", notes)
 	}
 }

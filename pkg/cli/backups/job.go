@@ -69,7 +69,8 @@ func errorOf(r *adminclient.BackupRequest, job *adminclient.BackupJob) error {
 		return session.Fail(session.NotFound, err, "geminga backup list shows the backups.")
 	case "inTheWay":
 		if r.Only != "" {
-			return session.Fail(session.Conflict, err, "Nothing was changed. Add --as or --skip-existing, or delete the topic first.")
+			return session.Fail(session.Conflict, err,
+				"Nothing was changed. Add --as or --skip-existing, or delete that topic or schema first.")
 		}
 		return session.Fail(session.Conflict, err, "Nothing was changed. A whole backup needs an empty cluster. "+
 			"Restore a part with --tenant, --namespace or --topic, and add --as or --skip-existing.")

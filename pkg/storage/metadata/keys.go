@@ -82,6 +82,7 @@ const (
 	StoresPrefix          = "/stores/"
 	BackupPrefix          = "/backup/"
 	GroupLogsPrefix       = "/kafka/grouplogs/"
+	GroupConfigsPrefix    = "/kafka/groupconfigs/"
 	TransactionLogsPrefix = "/transactions/logs/"
 
 	TopicPoliciesPrefix  = "/topicpolicies/"

@@ -62,6 +62,8 @@ type planner struct {
 	inTheWay   []string
 	before     []string // the partitions that have come from this backup already
 	replicated bool
+
+	shareConfigs map[string]string // the keys of the configs of restored share groups, by group
 }
 
 // New makes the plan. It changes the lists of the manifest.
@@ -76,6 +78,7 @@ func New(in *Input) (*Plan, error) {
 	}
 	p := &planner{Input: in, scope: s, keys: slices.Sorted(maps.Keys(in.Manifest.Records)), namespaces: map[string]bool{}}
 	p.Topics = map[[16]byte]naming.TopicName{}
+	p.shareConfigs = map[string]string{}
 	topics, err := p.topicsInScope()
 	if err != nil {
 		return nil, err
@@ -108,6 +111,7 @@ func New(in *Input) (*Plan, error) {
 	if p.replicated {
 		p.Notes = append(p.Notes, "Geo-replication was on in the backup, and is off here. What had not been sent is not sent.")
 	}
+	p.noteShareConfigs()
 	return &p.Plan, nil
 }
 

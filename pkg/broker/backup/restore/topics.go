@@ -229,6 +229,7 @@ func (p *planner) addPartition(from naming.TopicName) error {
 			p.replicated = true
 			continue
 		}
+		p.addShareConfigs(item)
 		name, _ := metadata.CursorName(key)
 		ops = append(ops, metadata.Put(metadata.CursorKey(toKey, name), item.Value))
 	}

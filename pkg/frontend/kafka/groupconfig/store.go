@@ -12,7 +12,7 @@ import (
 )
 
 // prefix and the escaped id of a group make the key of its Record.
-const prefix = "/kafka/groupconfigs/"
+const prefix = metadata.GroupConfigsPrefix
 
 // maxCached bounds the groups whose settings a broker remembers.
 const maxCached = 10_000

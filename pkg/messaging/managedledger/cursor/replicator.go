@@ -12,11 +12,14 @@ const ReplicatorProperty = "geminga.replicator"
 // consumers have any.
 func IsReplicators(record metadata.Item) bool {
 	name, _ := metadata.CursorName(record.Key)
-	if _, reserved := naming.ClusterOfSubscription(name); !reserved {
-		return false
-	}
+	_, reserved := naming.ClusterOfSubscription(name)
+	return reserved && HasProperty(record, ReplicatorProperty)
+}
+
+// HasProperty tells by its record whether a cursor has a property.
+func HasProperty(record metadata.Item, name string) bool {
 	info, err := decodeInfo(record.Value)
-	return err == nil && info.Properties[ReplicatorProperty] != ""
+	return err == nil && info.Properties[name] != ""
 }
 
 // HasConsumers reports that a stored cursor, which is not open yet, is no replicator's.
