@@ -70,7 +70,7 @@ func errorOf(r *adminclient.BackupRequest, job *adminclient.BackupJob) error {
 	case "inTheWay":
 		if r.Only != "" {
 			return session.Fail(session.Conflict, err,
-				"Nothing was changed. Add --as or --skip-existing, or delete that topic or schema first.")
+				"Nothing was changed. Add --as, or delete what is in the way. --skip-existing leaves topics that exist.")
 		}
 		return session.Fail(session.Conflict, err, "Nothing was changed. A whole backup needs an empty cluster. "+
 			"Restore a part with --tenant, --namespace or --topic, and add --as or --skip-existing.")

@@ -107,11 +107,27 @@ func (s *Groups) Resume(now time.Time) {
 }
 
 // ResumeRestored is Resume for a log that has come from a backup. The retention of all offsets begins anew, however old that is.
+// Consumers are expelled, so that those which still run drop their positions: new records will get those offsets.
 func (s *Groups) ResumeRestored(now time.Time) {
 	for _, g := range inOrder(s.byID) {
 		g.membersChanged(now)
 	}
 	s.Resume(now)
+	for _, g := range inOrder(s.byID) {
+		s.Claim(g.id, "")
+		g.expelMembers(now, inOrder(g.classic.members), inOrder(g.consumers.members))
+	}
+}
+
+// expelMembers reports whether it was given any.
+func (g *group) expelMembers(now time.Time, classics []*classicMember, consumers []*consumer) bool {
+	if len(classics) > 0 {
+		g.classic.expel(now, classics...)
+	}
+	if len(consumers) > 0 {
+		g.consumers.expel(now, consumers...)
+	}
+	return len(classics)+len(consumers) > 0
 }
 
 // Delete removes an empty group with its offsets.

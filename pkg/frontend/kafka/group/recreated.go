@@ -44,15 +44,9 @@ func (s *Groups) expelReadersOfDeleted(now time.Time, r Commit) {
 		t := r.Known[name]
 		classics, consumers := g.holdersOfEarlier(name, t)
 		g.storeTopicID(t)
-		switch {
-		case len(classics) > 0:
-			g.classic.expel(now, classics...)
-		case len(consumers) > 0:
-			g.consumers.expel(now, consumers...)
-		default:
-			continue
+		if g.expelMembers(now, classics, consumers) {
+			g.commitStartOf(now, t)
 		}
-		g.commitStartOf(now, t)
 	}
 }
 

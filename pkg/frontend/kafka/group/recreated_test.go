@@ -117,3 +117,22 @@ func TestMembersThatCameAfterTheDeletionAreNotExpelled(t *testing.T) {
 		f.wantOffsets("[9]")
 	})
 }
+
+func TestMembersThatOutliveARestoreGoBackToItsOffsets(t *testing.T) {
+	eachKindOfMember(t, func(f *fleet, all []*application, groupType string) {
+		f.s.Commit(f.now, f.byName(all[0], 100))
+		f.s = f.replayed()
+		f.s.ResumeRestored(f.now)
+		for _, a := range all {
+			if code := f.s.Commit(f.now, f.byName(a, 200)); code != UnknownMemberID {
+				f.t.Errorf("a position from after the backup is answered with %s", codeNames[code])
+			}
+			f.act(a)
+			if len(a.Owned) > 0 {
+				f.t.Errorf("after its heartbeat a member still reads %v", showPartitions(a.Owned))
+			}
+		}
+		f.wantOffsets("[100]")
+		f.settle(all, groupType)
+	})
+}
