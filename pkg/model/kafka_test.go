@@ -227,10 +227,10 @@ func (w *world) fetchToEnd(c *kafkatest.Client, p *partition, offset int64) (got
 		codeOf := func(r *kmsg.FetchResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }
 		answer := call(w, c, req, codeOf, codeOutOfRange).Topics[0].Partitions[0]
 		switch {
-		case answer.ErrorCode == codeOutOfRange && len(got) > 0:
+		case answer.ErrorCode == codeOutOfRange && len(got) > 0 && w.openPartition(c, p) <= offset:
 			w.t.Fatalf("the offset %d of %s is out of range in the middle of a run", offset, p.name.Local)
-		case answer.ErrorCode == codeOutOfRange:
-			offset = w.openPartition(c, p)
+		case answer.ErrorCode == codeOutOfRange: // Retention may overtake a run. All that is owed must still be there.
+			got, offset = nil, w.openPartition(c, p)
 		case offset >= answer.LastStableOffset:
 			return got
 		default:
