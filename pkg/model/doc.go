@@ -2,11 +2,12 @@
 // a model of what every reader is owed. It is the place where features meet, so every new one gets its operations and its rule
 // here.
 //
-// The test checks three promises:
+// The test checks four promises:
 //
 //   - Each reader gets every record that no rule of the operator has removed, in order and unchanged.
 //   - No reader gets a record of a transaction that is open or aborted.
 //   - An offset never names two records, and a record never has two offsets.
+//   - A stream consumer of a scalable topic gets each key in order, across splits and merges.
 //
 // The files are:
 //
@@ -19,6 +20,7 @@
 //	kafka_test.go    Kafka's producers and consumers
 //	share_test.go    Kafka's share groups
 //	pulsar_test.go   Pulsar's
+//	scalable_test.go a scalable topic beside the others, in runs of its own
 //
 // A failure prints its seed and its steps; -properties.first runs that seed. The order of goroutines is not seeded, so a failure
 // that depends on it may need several runs. testdata/mutations has faults that the test must find: make campaign WHAT=mutations.

@@ -59,7 +59,7 @@ func (w *world) produceByPulsar(p *partition, id *txn.ID, in *transaction) {
 	defer hangUp(producer.Conn)
 	producer.Producer(p.name.String(), 1, "")
 	switch n := w.random.IntN(5); {
-	case n == 0 && in == nil:
+	case n == 0 && in == nil && !p.name.IsSegment(): // A cumulative acknowledgement between the chunks would take the first.
 		w.sendChunks(producer, p)
 	case n <= 2:
 		w.sendBatch(producer, p, in)
@@ -117,7 +117,7 @@ func (w *world) dialCoordinator() *brokertest.Peer {
 	return c
 }
 
-func (w *world) beginByPulsar(t *topic, in *transaction) {
+func (w *world) beginByPulsar(partitions []*partition, in *transaction) {
 	w.note("begin %s by Pulsar's protocol", in.name)
 	c := w.dialCoordinator()
 	defer hangUp(c.Conn)
@@ -128,7 +128,7 @@ func (w *world) beginByPulsar(t *topic, in *transaction) {
 	begun := c.Expect(pulsarpb.BaseCommand_NEW_TXN_RESPONSE).NewTxnResponse
 	w.wantNoError(begun.Error, begun)
 	id := txn.ID{Most: begun.GetTxnidMostBits(), Least: begun.GetTxnidLeastBits()}
-	for _, p := range t.partitions {
+	for _, p := range partitions {
 		c.Send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN.Enum(),
 			AddPartitionToTxn: &pulsarpb.CommandAddPartitionToTxn{
 				RequestId: c.Id(), TxnidMostBits: &id.Most, TxnidLeastBits: &id.Least, Partitions: []string{p.name.String()},
@@ -164,6 +164,13 @@ type pulsarEntry struct {
 	messages []delivered
 }
 
+func messagesOf(entries []pulsarEntry) (messages []delivered) {
+	for _, e := range entries {
+		messages = append(messages, e.messages...)
+	}
+	return messages
+}
+
 // readByPulsar reads all partitions to their ends, and acknowledges some of the entries.
 func (w *world) readByPulsar(t *topic, r *reader) {
 	for _, p := range t.partitions {
@@ -174,11 +181,7 @@ func (w *world) readByPulsar(t *topic, r *reader) {
 			w.applyRules()
 		}
 		entries := w.receiveAll(c)
-		var messages []delivered
-		for _, e := range entries {
-			messages = append(messages, e.messages...)
-		}
-		got, finished := w.check(r, p, messages), 0
+		got, finished := w.check(r, p, messagesOf(entries)), 0
 		for _, e := range entries[:w.random.IntN(len(entries)+1)] {
 			c.Ack(1, pulsarpb.CommandAck_Individual, e.ids...)
 			finished += len(e.messages)

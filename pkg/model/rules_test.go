@@ -36,6 +36,7 @@ type partition struct {
 	topic    *topic
 	index    int32
 	name     naming.TopicName
+	keys     []string  // that producers send to it
 	records  []*record // in the order in which readers get them
 	byOffset map[int64]*record
 }
@@ -91,6 +92,9 @@ type reader struct {
 	places []*place // by partition
 	// active is when a group last had a member or a commit, and zero if it has had neither.
 	active time.Time
+
+	stream  bool             // it reads a scalable topic in order
+	reached map[string]int32 // by key: the last segment from which such a reader has got it
 }
 
 // place is a reader in one partition.
@@ -144,7 +148,11 @@ func (w *world) store(p *partition, r *record) {
 
 // applyRules takes from the readers what a rule may have removed by now. It follows each pause, and each change of the rules.
 func (w *world) applyRules() {
-	for _, t := range w.topics {
+	topics := w.topics
+	if w.scalable != nil {
+		topics = append(slices.Clone(topics), w.scalable)
+	}
+	for _, t := range topics {
 		keeps, kafkas := w.keeps(t)
 		for _, p := range t.partitions {
 			for _, r := range p.records {
@@ -288,7 +296,7 @@ func (w *world) newRecord(p *partition, txn *transaction, chunks int) *record {
 	w.serial++
 	r := &record{value: strings.Repeat(fmt.Sprintf("r%05d", w.serial), chunks), offset: -1, txn: txn}
 	if !w.oneIn(4) {
-		r.key = pick(w, "a", "b", "c")
+		r.key = pick(w, p.keys...)
 	}
 	return r
 }

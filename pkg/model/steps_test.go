@@ -29,13 +29,11 @@ func (w *world) step() {
 	case n < 79:
 		w.takeBreak()
 	case n < 84:
-		w.note("unload %s", p.name.Local)
-		w.administer(w.broker.Services().Topics.Unload(w.ctx(), p.name))
+		w.unload(p)
 	case n < 88:
 		w.restart(!w.oneIn(3), w.kafka != nil || w.oneIn(2))
 	case n < 91:
-		w.note("trim %s", p.name.Local)
-		w.administer(w.broker.Services().Topics.Trim(w.ctx(), p.name))
+		w.trim(p)
 	case n < 94:
 		w.compact(p)
 	case n < 96:
@@ -75,6 +73,16 @@ func (w *world) administer(err error) {
 	}
 }
 
+func (w *world) unload(p *partition) {
+	w.note("unload %s", p.name.Local)
+	w.administer(w.broker.Services().Topics.Unload(w.ctx(), p.name))
+}
+
+func (w *world) trim(p *partition) {
+	w.note("trim %s", p.name.Local)
+	w.administer(w.broker.Services().Topics.Trim(w.ctx(), p.name))
+}
+
 func (w *world) createTopic() {
 	if len(w.topics) == maxTopics {
 		return
@@ -84,7 +92,7 @@ func (w *world) createTopic() {
 	t := &topic{name: name, byKafka: w.kafka != nil && w.oneIn(2)}
 	for i := range 1 + w.random.IntN(2) {
 		t.partitions = append(t.partitions, &partition{
-			topic: t, index: int32(i), name: name.WithPartition(i), byOffset: map[int64]*record{},
+			topic: t, index: int32(i), name: name.WithPartition(i), keys: []string{"a", "b", "c"}, byOffset: map[int64]*record{},
 		})
 	}
 	w.topics = append(w.topics, t)
@@ -108,17 +116,26 @@ func (w *world) produce(p *partition, txn *transaction) {
 	}
 }
 
-func (w *world) beginTransaction(t *topic) {
+// newTransaction returns nil if enough are open.
+func (w *world) newTransaction() *transaction {
 	if len(w.transactions) == 2 {
-		return
+		return nil
 	}
 	w.serial++
 	txn := &transaction{name: fmt.Sprint("txn", w.serial)}
 	w.transactions = append(w.transactions, txn)
+	return txn
+}
+
+func (w *world) beginTransaction(t *topic) {
+	txn := w.newTransaction()
+	if txn == nil {
+		return
+	}
 	if w.kafka != nil && w.oneIn(2) {
 		w.beginByKafka(t, txn)
 	} else {
-		w.beginByPulsar(t, txn)
+		w.beginByPulsar(t.partitions, txn)
 	}
 }
 

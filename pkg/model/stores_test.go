@@ -97,6 +97,10 @@ func (w *world) produceWithoutStore() {
 			w.produce(p, nil)
 		}
 	}
+	if w.scalable != nil {
+		w.splitOrMerge()
+		w.produceByPulsar(pick(w, w.activeSegments()...), nil, nil)
+	}
 	w.objects.SetFaults(nil)
 }
 

@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/frontend/kafka"
+	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/offload"
 	"geminga/pkg/testkit/bookietest"
@@ -32,18 +33,21 @@ const (
 var namespace = naming.NamespaceName{Tenant: "public", Namespace: "default"}
 
 func TestRandomAcrossProtocols(t *testing.T) {
-	for seed := range seeds.Each(8) {
+	inEachWorld(t, 8, func(w *world) {
+		for range stepsPerSeed {
+			w.step()
+		}
+		w.finish()
+	})
+}
+
+func inEachWorld(t *testing.T, usualSeeds int, run func(*world)) {
+	for seed := range seeds.Each(usualSeeds) {
 		if t.Failed() {
 			break
 		}
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
-				w := newWorld(t, uint64(seed))
-				for range stepsPerSeed {
-					w.step()
-				}
-				w.finish()
-			})
+			bubble.Test(t, func(t *testing.T) { run(newWorld(t, uint64(seed))) })
 		})
 	}
 }
@@ -69,6 +73,7 @@ type world struct {
 	brokerKeepsForEver bool
 	namespaceRetention time.Duration // 0: none
 	topics             []*topic
+	scalable           *topic         // not among topics, and nil in a world without one
 	transactions       []*transaction // those that are open
 	serial             int
 }
@@ -131,6 +136,8 @@ func (w *world) start(listener bool) {
 		o.Compaction.Check, o.Compaction.KeepTombstones = check, day
 		o.Load.ReportEvery, o.Transactions.AdoptInterval = check, time.Minute
 		o.Topic.Backlog.TTLCheck, o.Topic.Backlog.QuotaCheck = check, check
+		o.Scalable.Rules, o.Scalable.Interval = layout.DefaultRules(), check
+		o.Scalable.Rules.Enabled = false
 		if w.brokerKeepsForEver {
 			o.Ledger.RetentionTime, o.Ledger.RetentionBytes = -1, -1
 		}

@@ -1,0 +1,241 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"geminga/pkg/messaging/layout"
+	"geminga/pkg/messaging/policy"
+	"geminga/pkg/testkit/brokertest"
+	"geminga/rpc/pulsarpb"
+)
+
+// To the rules a segment is a partition whose index is its id. None of them knows that it is sealed or pruned, so neither may
+// take anything from a subscription.
+
+const scalableKeys, maxActiveSegments = 8, 3
+
+func TestRandomWithScalableTopic(t *testing.T) {
+	inEachWorld(t, 2, func(w *world) {
+		w.createScalable()
+		for range stepsPerSeed {
+			w.stepWithScalable()
+		}
+		w.finish()
+		w.subscribeToScalable()
+		for _, r := range w.scalable.readers {
+			w.catchUp(r)
+		}
+	})
+}
+
+func (w *world) stepWithScalable() {
+	t := w.scalable
+	switch n := w.random.IntN(100); {
+	case n < 28:
+		w.produceByPulsar(pick(w, w.activeSegments()...), nil, nil)
+	case n < 34:
+		if txn := w.newTransaction(); txn != nil {
+			w.beginByPulsar(w.activeSegments(), txn)
+		}
+	case n < 40:
+		w.endTransaction()
+	case n < 49:
+		w.splitOrMerge()
+	case n < 65:
+		w.readScalable()
+	case n < 70:
+		w.takeBreak()
+	case n < 75:
+		p := t.partitions[pick(w, w.graph().Segments...).ID]
+		pick(w, w.unload, w.unload, w.trim)(p)
+	case n < 79:
+		w.restart(!w.oneIn(3), w.kafka != nil)
+	case n < 81:
+		w.changePolicy(t)
+	case n < 85:
+		w.stepWithStore()
+	default:
+		w.step()
+	}
+}
+
+// createScalable lets idle subscriptions expire, which must not happen in a scalable topic.
+func (w *world) createScalable() {
+	t, segments := &topic{name: brokertest.Parse(w.t, "scalable")}, 1+w.random.IntN(2)
+	w.note("create a scalable topic with %d segments", segments)
+	w.must(w.broker.Scalable.CreateAsAdmin(w.ctx(), t.name, segments, nil))
+	w.must(w.broker.Catalog.Policies.EditTopicPolicies(w.ctx(), t.name, func(p *policy.Policies) {
+		p.SubscriptionExpiration = new(int32(60))
+	}))
+	w.scalable = t
+	w.registerSchemas(t)
+	w.addSegments()
+}
+
+func (w *world) graph() *layout.Record {
+	graph, err := w.broker.Scalable.Record(w.ctx(), w.scalable.name)
+	w.must(err)
+	return graph
+}
+
+func (w *world) activeSegments() (active []*partition) {
+	for _, s := range w.graph().Active() {
+		active = append(active, w.scalable.partitions[s.ID])
+	}
+	return active
+}
+
+// addSegments gives the model those that are new. The client routes keys, so any fixed hash will do.
+func (w *world) addSegments() {
+	t, graph := w.scalable, w.graph()
+	for id := int64(len(t.partitions)); id < graph.NextID; id++ {
+		s := graph.Segment(id)
+		p := &partition{topic: t, index: int32(id), name: graph.NameOf(t.name, *s), keys: []string{""}}
+		for key := range scalableKeys {
+			if hash := key * layout.Hashes / scalableKeys; s.Start <= hash && hash <= s.End {
+				p.keys = append(p.keys, fmt.Sprint("k", key))
+			}
+		}
+		t.partitions = append(t.partitions, p)
+		for _, r := range t.readers {
+			r.places = append(r.places, &place{holds: true, held: map[*record]bool{}})
+		}
+	}
+}
+
+func (w *world) splitOrMerge() {
+	graph := w.graph()
+	active := graph.Active()
+	chosen := pick(w, active...)
+	change, err := graph.Split(chosen.ID)
+	if chosen.Start == chosen.End || len(active) == maxActiveSegments || len(active) > 1 && w.oneIn(2) {
+		i := w.random.IntN(len(active) - 1)
+		change, err = graph.Merge(active[i].ID, active[i+1].ID)
+	}
+	w.must(err)
+	w.note("%v the segments %v", change.Kind, change.Parents)
+	plan := func(*layout.Record) (*layout.Change, error) { return change, nil }
+	w.must(w.broker.Scalable.Change(w.ctx(), w.scalable.name, plan))
+	w.addSegments()
+}
+
+func (w *world) subscribeToScalable() {
+	t := w.scalable
+	r := t.addReader(subscription)
+	r.stream, r.reached = !w.oneIn(3), map[string]int32{}
+	w.note("create the subscription %s; for a stream consumer: %t", r.name, r.stream)
+	w.must(w.broker.Scalable.CreateSubscription(w.ctx(), t.name, r.name, !r.stream))
+	for _, p := range t.partitions {
+		r.places[p.index].beginHolding(p, nil)
+	}
+	w.applyRules()
+}
+
+func (w *world) readScalable() {
+	switch readers := w.scalable.readers; {
+	case len(readers) == 0 || len(readers) < maxReaders && w.oneIn(8):
+		w.subscribeToScalable()
+	case w.oneIn(2):
+		w.catchUp(pick(w, readers...))
+	default:
+		r := pick(w, readers...)
+		w.readSegment(r, pick(w, w.segmentsOf(r)...), false)
+	}
+}
+
+// catchUp reads until it is given no other segments. Only an open transaction may keep anything from it then.
+func (w *world) catchUp(r *reader) {
+	var read []*partition
+	for {
+		unread := slices.DeleteFunc(w.segmentsOf(r), func(p *partition) bool { return slices.Contains(read, p) })
+		if len(unread) == 0 {
+			break
+		}
+		p := pick(w, unread...)
+		w.readSegment(r, p, true)
+		read = append(read, p)
+	}
+	if r.stream && len(w.transactions) > 0 {
+		return
+	}
+	for _, p := range w.scalable.partitions {
+		w.check(r, p, nil)
+	}
+}
+
+// segmentsOf returns all segments for a queue consumer, and those that the broker assigns for a stream consumer.
+func (w *world) segmentsOf(r *reader) (segments []*partition) {
+	t := w.scalable
+	if !r.stream {
+		for _, s := range w.graph().Segments {
+			segments = append(segments, t.partitions[s.ID])
+		}
+		return segments
+	}
+	c := w.dialPulsar()
+	defer hangUp(c.Conn)
+	c.Send(&pulsarpb.BaseCommand{
+		Type: pulsarpb.BaseCommand_SCALABLE_TOPIC_SUBSCRIBE.Enum(),
+		ScalableTopicSubscribe: &pulsarpb.CommandScalableTopicSubscribe{
+			RequestId: c.Id(), Topic: new(t.name.AsScalable()), Subscription: &r.name, ConsumerName: new("only"),
+			ConsumerId: new(uint64(1)), ConsumerType: pulsarpb.CommandScalableTopicSubscribe_STREAM.Enum(),
+		},
+	})
+	joined := c.Expect(pulsarpb.BaseCommand_SCALABLE_TOPIC_SUBSCRIBE_RESPONSE).ScalableTopicSubscribeResponse
+	w.wantNoError(joined.Error, joined)
+	assignment := joined.Assignment
+	for cmd, _, err := c.FrameWithin(time.Second); err == nil; cmd, _, err = c.FrameWithin(time.Second) {
+		if update := cmd.ScalableTopicAssignmentUpdate; update != nil {
+			assignment = update.Assignment
+		}
+	}
+	for _, s := range assignment.Segments {
+		segments = append(segments, t.partitions[s.GetSegmentId()])
+	}
+	return segments
+}
+
+// readSegment reads to the end, and acknowledges all entries or some. It asks for the latest message, as clients do by default.
+func (w *world) readSegment(r *reader, p *partition, all bool) {
+	if w.graph().Segment(int64(p.index)) == nil {
+		return // It has been pruned since it was assigned.
+	}
+	at, c := r.places[p.index], w.dialPulsar()
+	defer hangUp(c.Conn)
+	c.Subscribe(brokertest.Subscribing{Topic: p.name.String(), Name: r.name, Id: 1, Latest: true, Schema: w.consumerSchema()})
+	entries := w.receiveAll(c)
+	w.applyRules()
+	got := w.check(r, p, messagesOf(entries))
+	if !all {
+		entries = entries[:w.random.IntN(len(entries)+1)]
+	}
+	finished, kind := len(messagesOf(entries)), pulsarpb.CommandAck_Individual
+	w.note("the subscription %s reads %v from %s, and acknowledges %d", r.name, got, p.name.Local, finished)
+	if r.stream {
+		kind = pulsarpb.CommandAck_Cumulative
+		w.checkOrderOfKeys(r, p, got)
+	}
+	for _, e := range entries {
+		c.Send(&pulsarpb.BaseCommand{
+			Type: pulsarpb.BaseCommand_ACK.Enum(),
+			Ack:  &pulsarpb.CommandAck{ConsumerId: new(uint64(1)), AckType: &kind, MessageId: e.ids},
+		})
+	}
+	if finished > 0 {
+		at.next = max(at.next, got[finished-1].number+1)
+		w.receiveAll(c) // A sealed segment says that it has ended.
+	}
+}
+
+// checkOrderOfKeys relies on children having higher ids than their parents.
+func (w *world) checkOrderOfKeys(r *reader, p *partition, got []*record) {
+	for _, record := range got {
+		if later := r.reached[record.key]; record.key != "" && later > p.index {
+			w.t.Fatalf("%s got %v from segment %d after that key from segment %d", r.name, record, p.index, later)
+		}
+		r.reached[record.key] = p.index
+	}
+}
