@@ -146,14 +146,15 @@ var layout = map[string]rules{
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership roster stats", true, true},
 	"frontend/console":           {"health", false, false},
 	"frontend/kafka": {
-		"accessadmin acl auth authz broker catalog coordinator entryformat eventloop fetchsession group groupconfig ingress jobs " +
-			"kafkaadmin kafkabatch kafkaimport kafkareaders ledger lifecycle logerror metadata metastore naming offsetlog " +
-			"operate ownership policy quorum quota refusal schema schemabridge scram serving sharing statelog topic " +
+		"accessadmin acl auth authz broker catalog catchup coordinator entryformat eventloop fetchsession group groupconfig " +
+			"ingress jobs kafkaadmin kafkabatch kafkaimport kafkareaders ledger lifecycle logerror metadata metastore naming " +
+			"offsetlog operate ownership policy quorum quota refusal schema schemabridge scram serving sharing statelog topic " +
 			"topicconfig transactions txn txnbuffer txnstate", true, true,
 	},
 	"frontend/kafka/coordinator": {
 		"auth authz backup group groupoffsets kafkareaders manifest metadata naming statelog versionedkey", true, true,
 	},
+	"frontend/kafka/catchup":      {"", false, false},
 	"frontend/kafka/fetchsession": {"lifetime offsetlog", false, true},
 	"frontend/kafka/group":        {"recordcodec", false, false},
 	"frontend/kafka/operate": {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"geminga/pkg/frontend/kafka/catchup"
 	"geminga/pkg/frontend/kafka/fetchsession"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/offsetlog"
@@ -58,6 +59,7 @@ type fetchedPartition struct {
 	endsInGap          bool          // the last entry was such a one
 	pause              time.Duration // for which the topic's dispatch rate holds back what is there
 	waitsForStore      bool
+	waitsForTurn       bool // see package catchup
 }
 
 // Fetch returns whole batches from each partition's offset on, and waits for MinBytes unless a partition has an error or is full.
@@ -72,6 +74,7 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 	wait := time.NewTimer(min(maxFetchWait, time.Duration(req.MaxWaitMillis)*time.Millisecond))
 	defer wait.Stop()
 	f.visit(ctx, c, f.plan.Visit)
+	f.takeTurns(&c.readers.catchUp)
 	c.readers.turn++
 	for {
 		for i := range f.partitions { // each is first in turn, so that none starves
@@ -106,6 +109,25 @@ func (f *fetched) visit(ctx context.Context, c *conn, partitions []*fetchsession
 	}
 }
 
+// takeTurns leaves some of the partitions whose consumer is behind to its next fetches.
+func (f *fetched) takeTurns(turns *catchup.Turns) {
+	var behind []*catchup.Partition
+	for i := range f.partitions {
+		if p := &f.partitions[i]; p.continuesBacklog() {
+			behind = append(behind, &p.reader.catchUp)
+		}
+	}
+	turns.Begin(time.Now(), behind, int(f.request.MinBytes))
+	for i := range f.partitions {
+		p := &f.partitions[i]
+		p.waitsForTurn = p.continuesBacklog() && p.reader.catchUp.Waits()
+	}
+}
+
+func (p *fetchedPartition) continuesBacklog() bool {
+	return p.err == nil && p.reader.catchUp.IsBehind() && p.offset == p.reader.next.Offset
+}
+
 func (f *fetched) wantsMore() bool {
 	return !f.failed && !f.full && !f.passed && (len(f.partitions) > 0 || f.session != nil) && f.bytes < int(f.request.MinBytes)
 }
@@ -128,6 +150,7 @@ func (f *fetched) finish(ctx context.Context, c *conn) {
 		}
 	}
 	f.partitions = named
+	c.readers.catchUp.End(now)
 }
 
 // showsMarkers recognizes the Reader of segmentio/kafka-go by its pair of versions, which no other client has. It hands markers
@@ -171,19 +194,21 @@ func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) err
 		r.loaded.Topic.Fetchers().SetWaitsForStore(c, p.bytes == 0 && (p.waitsForStore || errors.Is(p.err, ledger.ErrUnreadable)))
 	}
 	r.reached.offset = p.offset
-	p.readAhead(&c.front.ahead)
+	if p.isBehind() {
+		r.ahead = r.log.ReadAhead(r.next, min(p.limit, maxFetch), p.committed, &c.front.ahead)
+	}
+	if !p.waitsForTurn { // an object store is fast only if all partitions read at once
+		c.readers.catchUp.Served(&r.catchUp, p.bytes, p.isBehind() && !r.log.UsesStore())
+	}
 	if p.endsInGap {
 		skip := kafkabatch.SkipBatch(p.offset)
 		p.batches, p.bytes = append(p.batches, ledger.Payload{Data: skip}), p.bytes+len(skip)
 	}
 }
 
-// readAhead begins the next read of a partition whose consumer is behind.
-func (p *fetchedPartition) readAhead(budget *offsetlog.AheadBudget) {
-	r := p.reader
-	if p.err == nil && p.bytes >= p.limit/2 && p.bytes > 0 && p.offset < p.end && p.pause == 0 && !p.waitsForStore {
-		r.ahead = r.log.ReadAhead(r.next, min(p.limit, maxFetch), p.committed, budget)
-	}
+// isBehind reports that the consumer will ask for as much again at once.
+func (p *fetchedPartition) isBehind() bool {
+	return p.err == nil && p.bytes >= p.limit/2 && p.bytes > 0 && p.offset < p.end && p.pause == 0 && !p.waitsForStore
 }
 
 // read adds to a partition until it is at its end or at a limit.
@@ -195,7 +220,7 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 		tight := room <= 0 || room < min(p.reader.lastBatch, p.limit)
 		tail := p.reader.log.Tail()
 		end := tail.Limit(p.committed)
-		full := tight && (f.bytes > 0 || p.passed > 0) && p.offset < end
+		full := p.waitsForTurn || tight && (f.bytes > 0 || p.passed > 0) && p.offset < end
 		if p.offset < end {
 			p.pause = p.reader.pause()
 		}

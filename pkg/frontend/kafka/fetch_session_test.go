@@ -103,6 +103,31 @@ func TestASessionNamesOnlyThePartitionsWithNews(t *testing.T) {
 	s.expect(0, "map[a: 0=x]")
 }
 
+func TestBacklogsTakeTurnsAndHoldNoNewRecordBack(t *testing.T) {
+	r, backlogs := start(t), strings.Fields("a b c d e f")
+	topics := append([]string{"tail"}, backlogs...)
+	s, writer := newInSession(t, r.dialWith(topics...), topics...), r.dial()
+	for _, topic := range slices.Repeat(backlogs, 3) {
+		produce(writer, topic, batchOf(strings.Repeat("x", 900_000)))
+	}
+	var sizes []int
+	for read := 0; read < 3*len(backlogs) && len(sizes) < 20; {
+		produce(writer, "tail", batchOf("new"))
+		req := s.request(0)
+		req.MaxBytes = 50 << 20
+		named := s.take(kafkatest.Call[*kmsg.FetchResponse](s.client, req))
+		if want := fmt.Sprintf(" %d=new", len(sizes)); named["tail"] != want {
+			t.Fatalf("the tail has %q, want %q", named["tail"], want)
+		}
+		sizes = append(sizes, len(named)-1)
+		read += len(named) - 1
+	}
+	// The sizes of later answers depend on how fast this test asks.
+	if fmt.Sprint(sizes[:2]) != "[6 2]" || !strings.HasPrefix(fmt.Sprint(s.offsets), "map[a:3 b:3 c:3 d:3 e:3 f:3 ") {
+		t.Errorf("answers with %v backlogs have reached %v", sizes, s.offsets)
+	}
+}
+
 func TestASessionRefusesWhatIsNotItsNextRequest(t *testing.T) {
 	r := start(t)
 	s := newInSession(t, r.dialWith("a"), "a")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/schemabridge"
+	"geminga/pkg/frontend/kafka/catchup"
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/security/authz"
@@ -20,6 +21,7 @@ type partitionReader struct {
 	openPartition
 	next      offsetlog.Position
 	ahead     *offsetlog.Ahead
+	catchUp   catchup.Partition
 	lastBatch int // the size of the last batch that it has read
 	reached   *reached
 	marker    *schemabridge.Marker
@@ -45,6 +47,7 @@ type readers struct {
 	reached map[string]*reached // by the partition's full name
 	grants  int64               // Authorizer.GrantChanges when they were opened
 	turn    int                 // of the fetches
+	catchUp catchup.Turns
 }
 
 // outdated reports that permissions have changed since the readers were opened.
