@@ -64,12 +64,20 @@ public final class Checks {
     if (!recovered.await(120, SECONDS)) throw new AssertionError("no checkpoint after " + failures + " failures");
     System.out.println("the failed attempts have left " + abortLeftovers() + " transactions open");
     List<String> got = new ArrayList<>();
+    List<String> jumps = new ArrayList<>();
+    String previous = "";
     for (var m = results.receive(120, SECONDS); m != null; m = results.receive(got.size() < COUNT ? 60 : 3, SECONDS)) {
-      got.add(new String(m.getData()));
+      String value = new String(m.getData());
+      if (!got.isEmpty() && Integer.parseInt(value) != Integer.parseInt(got.get(got.size() - 1)) + 1) {
+        jumps.add(value + " with the sequence id " + m.getSequenceId() + " after " + previous);
+      }
+      previous = value + " with " + m.getSequenceId();
+      got.add(value);
     }
     if (job.getJobExecutionResult().isDone()) job.getJobExecutionResult().get();
     job.cancel().get();
     if (!got.equals(want) || failures.get() != FAILURES || !restored.get()) {
+      jumps.forEach(System.out::println); // if the sequence ids rise, the client has sent them in this order
       throw new AssertionError(got.size() + " messages, " + got.stream().distinct().count() + " different, " + failures + " failures, restored: " + restored);
     }
   }
