@@ -57,7 +57,7 @@ func New(o Options, meta *metastore.Store, life *lifecycle.State) *Catalog {
 	c.Access = access.New(o.Access, meta, o.Logger)
 	c.Authorizer = &Authorizer{meta, config, policies, c.Access, c.CheckTopic}
 	c.Clusters = &Clusters{meta, o.ClusterName, o.OwnCluster, policies}
-	c.Schemas = &Schemas{registry: registry, policies: policies, checkTopic: c.CheckTopic}
+	c.Schemas = &Schemas{registry: registry, policies: policies, catalog: c}
 	c.Schemas.Bridge = schemabridge.New(o.Schemas.Registry, meta, registry, c.Schemas.SchemaStrategy)
 	c.Tenants = &Tenants{meta, config, c.Clusters, policies, c.Schemas, c.Access}
 	c.Namespaces = &Namespaces{meta, config, c.Tenants, policies, c.Schemas}

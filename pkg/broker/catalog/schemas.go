@@ -29,7 +29,7 @@ type Schemas struct {
 	registry   *schema.Registry
 	policies   *policyWatch
 	namespaces *Namespaces
-	checkTopic func(context.Context, naming.TopicName) error
+	catalog    *Catalog
 }
 
 // SchemaRegistry returns the schemas of all topics.
@@ -41,12 +41,12 @@ func (s *Schemas) SchemaStrategy(ctx context.Context, name naming.TopicName) (sc
 	return p.SchemaStrategy, cmp.Or(err, s.namespaces.checkNamespace(ctx, name.NamespaceName()))
 }
 
-// ForceDeleteSchema removes all versions. Their numbers begin again only if the topic does not exist: its messages carry them,
-// and would be decoded by another schema.
-func (s *Schemas) ForceDeleteSchema(ctx context.Context, name naming.TopicName) error {
-	id := schema.IDOf(name)
-	err := s.checkTopic(ctx, name.Partitioned())
-	if errors.Is(err, ErrNoSuchTopic) {
+// ForceDeleteSchema removes all versions. Their numbers begin again only if the topic has no messages and no producers, which
+// carry them and would be decoded by another schema. isEmpty asks the owners of a topic that exists.
+func (s *Schemas) ForceDeleteSchema(ctx context.Context, name naming.TopicName, isEmpty func(naming.TopicName) bool) error {
+	id, whole := schema.IDOf(name), name.Partitioned()
+	err := s.catalog.CheckTopic(ctx, whole)
+	if errors.Is(err, ErrNoSuchTopic) || err == nil && !s.catalog.Scalable.Covers(whole) && isEmpty(whole) {
 		_, err = s.registry.Delete(ctx, id, true)
 		return err
 	}

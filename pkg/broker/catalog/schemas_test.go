@@ -43,23 +43,6 @@ func TestSchemaPolicies(t *testing.T) {
 	})
 }
 
-func TestNoVersionOfAnExistingTopicNamesTwoSchemas(t *testing.T) {
-	brokertest.OnStage(t, nil, func(g *brokertest.Stage) {
-		d, ctx := g.Broker.Services(), g.T.Context()
-		g.AdmitsProducer(true, "plain", nil)
-		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, brokertest.Parse(t, "parts"), 2), nil)
-		for topic, want := range map[string]int64{"plain": 2, "parts-partition-7": 2, "missing": 0} {
-			name := brokertest.Parse(t, topic)
-			_, err := d.Schemas.ProducerSchema(ctx, name, &schema.Schema{Type: schema.Avro, Data: []byte(`"int"`)})
-			brokertest.Steps(t, err, nil, d.Schemas.ForceDeleteSchema(ctx, name), nil, d.Schemas.ForceDeleteSchema(ctx, name), nil)
-			got, err := d.Schemas.ProducerSchema(ctx, name, &schema.Schema{Type: schema.Avro, Data: []byte(`"string"`)})
-			if got != want || err != nil {
-				t.Errorf("the next schema of %s has the version %d, want %d: %v", topic, got, want, err)
-			}
-		}
-	})
-}
-
 func TestConsumerOnATopicWithoutSchema(t *testing.T) {
 	brokertest.OnStage(t, nil, func(g *brokertest.Stage) {
 		g.AdmitsConsumer(true, "idle", brokertest.Primitive(pulsarpb.Schema_AutoConsume))

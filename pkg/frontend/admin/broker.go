@@ -130,7 +130,7 @@ type Policies interface {
 // Schemas is catalog.Schemas.
 type Schemas interface {
 	SchemaRegistry() *schema.Registry
-	ForceDeleteSchema(ctx context.Context, name naming.TopicName) error
+	ForceDeleteSchema(ctx context.Context, name naming.TopicName, isEmpty func(naming.TopicName) bool) error
 	SchemaStrategy(ctx context.Context, name naming.TopicName) (schema.Strategy, error)
 }
 

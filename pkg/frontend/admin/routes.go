@@ -73,7 +73,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	messages := &messagesAPI{adapt, owners, b.Messages}
 	policies := &policiesAPI{adapt, g, b.Policies}
 	stats := &statsAPI{adapt, owners, b.Catalog, b.Topics, b.Policies, b.Stats}
-	schemas := &schemasAPI{adapt, b.Schemas}
+	schemas := &schemasAPI{adapt, b.Schemas, stats}
 	session := &sessionAPI{adapt, o, g}
 	browsing := &browseAPI{adapt, owners, b.Catalog, b.Messages, b.Schemas, b}
 	survey := newSurveyAPI(adapt, o, g, ps)

@@ -28,12 +28,14 @@ type schemaCall struct {
 	registry *schema.Registry
 	topic    naming.TopicName
 	id       schema.ID
+	stats    *statsAPI
 }
 
 // schemasAPI serves the schema registry.
 type schemasAPI struct {
 	on      *adapter
 	schemas Schemas
+	stats   *statsAPI
 }
 
 // schemaRoutes need no redirects: every broker serves the schemas of all topics.
@@ -53,7 +55,7 @@ func (a *schemasAPI) schemaRoutes() []route {
 
 func (a *schemasAPI) withSchema(serve func(schemaCall, context.Context) error) http.HandlerFunc {
 	return a.on.topic(func(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
-		err := serve(schemaCall{w, r, a.schemas, a.schemas.SchemaRegistry(), name, schema.IDOf(name)}, r.Context())
+		err := serve(schemaCall{w, r, a.schemas, a.schemas.SchemaRegistry(), name, schema.IDOf(name), a.stats}, r.Context())
 		switch {
 		case errors.Is(err, schemajson.ErrBadRequest):
 			health.WriteReason(w, http.StatusBadRequest, err.Error())
@@ -149,7 +151,8 @@ func (c schemaCall) find(ctx context.Context) error {
 
 func (c schemaCall) delete(ctx context.Context) error {
 	if force, _ := strconv.ParseBool(c.r.URL.Query().Get("force")); force {
-		return c.answer(http.StatusOK, schemaVersion{-1}, c.broker.ForceDeleteSchema(ctx, c.topic))
+		isEmpty := func(name naming.TopicName) bool { return c.stats.isEmpty(ctx, name) }
+		return c.answer(http.StatusOK, schemaVersion{-1}, c.broker.ForceDeleteSchema(ctx, c.topic, isEmpty))
 	}
 	// The deletion leaves a key, which nothing would ever remove if there is no namespace.
 	if _, err := c.broker.SchemaStrategy(ctx, c.topic); err != nil {

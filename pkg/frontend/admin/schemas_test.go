@@ -26,7 +26,7 @@ func (b *registryBroker) SchemaStrategy(_ context.Context, name naming.TopicName
 	return schema.Full, nil
 }
 
-func (b *registryBroker) ForceDeleteSchema(ctx context.Context, name naming.TopicName) error {
+func (b *registryBroker) ForceDeleteSchema(ctx context.Context, name naming.TopicName, _ func(naming.TopicName) bool) error {
 	_, err := b.registry.Delete(ctx, schema.IDOf(name), true)
 	return err
 }

@@ -127,6 +127,41 @@ func (a *statsAPI) statsAtOwner(ctx context.Context, name naming.TopicName, quer
 	return stats, err
 }
 
+var errNotEmpty = errors.New("the topic has messages or producers")
+
+// isEmpty reports that the owners of all partitions have answered, and that none has a message or a producer.
+func (a *statsAPI) isEmpty(ctx context.Context, name naming.TopicName) bool {
+	n, err := a.catalog.Partitions(ctx, name)
+	if n == 0 {
+		return err == nil && a.checkEmpty(ctx, name) == nil
+	}
+	return catalog.EachPartition(name, n, func(p naming.TopicName) error { return a.checkEmpty(ctx, p) }) == nil
+}
+
+func (a *statsAPI) checkEmpty(ctx context.Context, name naming.TopicName) error {
+	st, err := a.statsAtOwner(ctx, name, nil)
+	switch {
+	case errors.Is(err, catalog.ErrNoSuchTopic): // a partition that is not used yet
+		return nil
+	case err != nil:
+		return err
+	case st.StorageSize > 0 || len(st.Publishers) > 0:
+		return errNotEmpty
+	}
+	var stored struct{ CompactedLedger struct{ Entries int64 } }
+	err = a.owners.atOwner(ctx, name, peerCall{method: http.MethodGet, subpath: "/internalStats", answer: &stored}, func() error {
+		in, err := a.topics.Internals(ctx, name)
+		if c := in.Stats.Compacted; c != nil {
+			stored.CompactedLedger.Entries = c.Entries
+		}
+		return err
+	})
+	if stored.CompactedLedger.Entries > 0 {
+		return errNotEmpty
+	}
+	return err
+}
+
 func (a *statsAPI) serveTopicSummaries(w http.ResponseWriter, r *http.Request) error {
 	summaries, err := a.stats.TopicSummaries(r.Context())
 	return reply(w, summaries, err)
