@@ -106,6 +106,8 @@ func TestConfigResourcesAndDeletionByID(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	wantList("0 2:kept", 1, 2)
+	deleted := time.Now().UnixMilli() // an id is made from the time of creation, and bookies in memory need none for all this
+	brokertest.Eventually(t, "the next millisecond", func() bool { return time.Now().UnixMilli() > deleted })
 	kafkatest.Call[*kmsg.MetadataResponse](c, describe)
 	if got := kafkatest.Call[*kmsg.DeleteTopicsResponse](c, remove).Topics[0]; got.ErrorCode != 100 {
 		t.Errorf("the id of an earlier topic: %+v", got)
