@@ -64,7 +64,7 @@ func TestABackupRestoresEverythingOrAPart(t *testing.T) {
 	source.ok("produce", "orders", "after the backup")
 
 	t.Log("a topic under another name")
-	source.fails(6, "--as or --skip-existing", "restore", id, "--topic", "clicks")
+	source.fails(6, "Add --as, or delete what is in the way. --skip-existing", "restore", id, "--topic", "clicks")
 	source.shows("Restored 2 partitions with …\nnote: The Kafka group readers has its offsets in 2 partitions again.",
 		"restore", id, "--topic", "clicks", "--as", "copy")
 	if got := committed(t, kafka, "readers", "copy"); got != "0:4 1:7" {
