@@ -74,10 +74,14 @@ func Run(ctx context.Context, o Options, table io.Writer) (err error) {
 }
 
 func (s *series) choose() error {
+	// Without the rounds of writing, the backlog would be the little that a cold server takes in its first seconds.
+	needsBacklog := slices.ContainsFunc(rows(), func(r row) bool {
+		return slices.Contains(s.Rows, r.key) && (r.reads || r.key == "catch-up")
+	})
 	var keys []string
 	for _, r := range rows() {
 		keys = append(keys, r.key)
-		if len(s.Rows) == 0 || slices.Contains(s.Rows, r.key) {
+		if len(s.Rows) == 0 || slices.Contains(s.Rows, r.key) || needsBacklog && r.key == "write" {
 			s.results = append(s.results, &result{row: r, rounds: make([][]sample, len(s.Bins)+1)})
 		}
 	}
