@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"sync"
 )
 
 // AppendClient is a broker's end of an append stream. It sends *AppendBody and receives into *AppendResults.
@@ -79,26 +80,54 @@ type ReadClient interface {
 	Recv() (*ReadBody, error)
 }
 
-// ReadPipe is both ends of a read within one process.
+// ReadPipe is both ends of a read within one process. The receiver sleeps until the answer is whole, which saves waking a thread
+// for each message. If its context ends first, it gets the messages so far.
 type ReadPipe struct {
-	ctx       context.Context
-	responses chan *ReadBody
+	ctx   context.Context
+	whole chan struct{}
+
+	mu        sync.Mutex
+	responses []*ReadBody
 }
 
 // NewReadPipe returns a stream that ends with ctx.
-func NewReadPipe(ctx context.Context) *ReadPipe { return &ReadPipe{ctx, make(chan *ReadBody, 4)} }
+func NewReadPipe(ctx context.Context) *ReadPipe {
+	return &ReadPipe{ctx: ctx, whole: make(chan struct{})}
+}
 
-// Send passes the entries on without a copy. What is never received is left to the garbage collector.
+// Send passes the entries on without a copy. What is never received is left to the garbage collector. The message with the Result
+// is the last.
 func (p *ReadPipe) Send(b *ReadBody) error {
 	if b.Owner != nil {
 		b.Owner.Retain()
 	}
 	b.InProcess = true
-	return send(p.ctx, p.responses, b)
+	p.mu.Lock()
+	p.responses = append(p.responses, b)
+	p.mu.Unlock()
+	if b.Result != nil {
+		close(p.whole)
+	}
+	return p.ctx.Err()
 }
 
 // Recv implements ReadClient.
-func (p *ReadPipe) Recv() (*ReadBody, error) { return receive(p.ctx, p.responses) }
+func (p *ReadPipe) Recv() (*ReadBody, error) {
+	end := io.EOF
+	select {
+	case <-p.whole:
+	case <-p.ctx.Done():
+		end = context.Cause(p.ctx)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.responses) == 0 {
+		return nil, end
+	}
+	next := p.responses[0]
+	p.responses = p.responses[1:]
+	return next, nil
+}
 
 func send[T any](ctx context.Context, to chan<- *T, m *T) error {
 	select {

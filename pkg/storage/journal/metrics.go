@@ -22,10 +22,9 @@ type metrics struct {
 	segments metric.Int64Counter
 	noSpace  metric.Int64Counter
 	corrupt  metric.Int64Counter
-	reads    metric.Int64Counter
 	scrubs   metric.Int64Counter
-	memory   []metric.AddOption // kept as slices, so that a read allocates none
-	disk     []metric.AddOption
+
+	memoryReads, diskReads atomic.Int64
 }
 
 func newMetrics(p metric.MeterProvider) (*metrics, error) {
@@ -54,23 +53,30 @@ func newMetrics(p metric.MeterProvider) (*metrics, error) {
 		segments: counter("geminga.journal.segments.opened", "{segment}", "Segments begun"),
 		noSpace:  counter("geminga.journal.refused.no.space", "{call}", "Calls refused because the disk is full"),
 		corrupt:  counter("geminga.journal.corrupt", "{record}", "Damaged records met"),
-		reads:    counter("geminga.journal.reads", "{record}", "Records read, by source"),
 		scrubs:   counter("geminga.journal.scrubbed", "By", "Bytes read to compare checksums"),
-		memory:   readFrom("memory"),
-		disk:     readFrom("disk"),
 	}
+	failed = cmp.Or(failed, all.observeReads(m))
 	if failed != nil {
 		return nil, failed
 	}
 	all.damaged(0) // exported from the start: an alert on its increase would miss the first one
 	all.noSpace.Add(context.Background(), 0)
 	all.scrubbed(0)
-	all.reads.Add(context.Background(), 0, all.disk...)
 	return all, nil
 }
 
-func readFrom(source string) []metric.AddOption {
-	return []metric.AddOption{metric.WithAttributeSet(attribute.NewSet(attribute.String("source", source)))}
+func (m *metrics) observeReads(meter metric.Meter) error {
+	reads, err := meter.Int64ObservableCounter("geminga.journal.reads", metric.WithUnit("{record}"),
+		metric.WithDescription("Records read, by source"))
+	if err != nil {
+		return err
+	}
+	_, err = meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+		o.ObserveInt64(reads, m.memoryReads.Load(), metric.WithAttributes(attribute.String("source", "memory")))
+		o.ObserveInt64(reads, m.diskReads.Load(), metric.WithAttributes(attribute.String("source", "disk")))
+		return nil
+	}, reads)
+	return err
 }
 
 func (m *metrics) wrote(bytes, records int64) {
@@ -90,9 +96,9 @@ func (m *metrics) damaged(n int64) { m.corrupt.Add(context.Background(), n) }
 func (m *metrics) scrubbed(n int)  { m.scrubs.Add(context.Background(), int64(n)) }
 
 func (m *metrics) read(fromMemory bool) {
-	source := m.disk
 	if fromMemory {
-		source = m.memory
+		m.memoryReads.Add(1)
+	} else {
+		m.diskReads.Add(1)
 	}
-	m.reads.Add(context.Background(), 1, source...)
 }

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"time"
 
 	"geminga/pkg/storage/ledger"
@@ -68,7 +67,9 @@ func (a *readAnswer) flush() {
 	switch {
 	case a.count == 0:
 	case len(a.gathered) < cap(a.gathered)/2: // a broker in this process would keep the whole buffer
-		a.put(bytes.Clone(a.gathered), a.count, nil)
+		smaller := sharedbuf.Get(len(a.gathered))
+		a.put(append(smaller.Bytes()[:0], a.gathered...), a.count, smaller)
+		smaller.Release()
 	default:
 		a.put(a.gathered, a.count, a.buf)
 	}
