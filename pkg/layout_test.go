@@ -271,7 +271,7 @@ var layout = map[string]rules{
 
 	"storage/bookie": {
 		"bookiepb bookierpc clusteruuid datadir fault journal ledger lifetime metadata metagroup meters mtls offline " +
-			"peers placement raftnode reclaim replica selfreport settings vfs", true, true,
+			"peers placement raftnode readlane reclaim replica selfreport settings vfs", true, true,
 	},
 	"storage/bookie/datadir":    {"bookiepb clusteruuid fault journal ledger settings vfs", false, true},
 	"storage/bookie/fault":      {"bookiepb bookierpc journal ledger vfs", false, true},
@@ -287,25 +287,27 @@ var layout = map[string]rules{
 		"datadir fault grouplog groupstate journal ledger metadata metagroup raftnode runindex settings vfs", false, false,
 	},
 	"storage/bookie/peers": {
-		"bookiepb bookierpc datadir fault ledger lifetime metadata mtls placement rawconn settings vfs", true, true,
+		"bookiepb bookierpc datadir fault ledger lifetime metadata mtls placement rawconn readlane settings vfs", true, true,
 	},
 	"storage/bookie/placement": {"bookiepb ledger metadata", false, false},
 	"storage/bookie/raftnode":  {"bookiepb datadir fault journal ledger lifetime peers settings vfs", true, true},
 	"storage/bookie/reclaim":   {"fault groupstate journal ledger lifetime runindex vfs", false, false},
 	"storage/bookie/replica": {
-		"bookiepb bookierpc datadir fault grouplog groupstate journal ledger lifetime mend metadata meters peers " +
+		"bookiepb bookierpc bulk datadir fault grouplog groupstate journal ledger lifetime mend metadata meters peers " +
 			"placement raftnode reclaim runindex settings sharedbuf tracing vfs", true, true,
 	},
 	"storage/bookie/runindex": {"fault journal ledger vfs", false, false},
 	"storage/bookie/settings": {"bookiepb selfreport tracing vfs", false, false},
-	"storage/bookieclient":    {"bookiepb bookierpc clusteruuid ledger lifetime metadata rawconn series tracing", true, true},
+	"storage/bookieclient":    {"bookiepb bookierpc clusteruuid ledger lifetime metadata rawconn readlane series tracing", true, true},
 	"storage/bookierpc":       {"bookiepb ledger metadata", true, false},
 	"storage/journal":         {"series sharedbuf vfs", true, true},
 	"storage/ledger":          {"invariant", false, false},
 	"storage/metadata":        {"invariant ledger", false, false},
 	"storage/objectstore":     {"", false, false},
+	"storage/readlane":        {"bookiepb bulk rawconn sharedbuf", true, true},
 	"storage/vfs":             {"", true, true},
 
+	"sys/bulk":        {"", false, true},
 	"sys/cluster":     {"clusteruuid textfile", true, true},
 	"sys/clusteruuid": {"", false, true},
 	"sys/eventloop":   {"invariant loglimit", true, true},

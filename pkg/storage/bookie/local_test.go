@@ -51,6 +51,15 @@ func TestLocalStreamsEndWithTheBookie(t *testing.T) {
 }
 
 func TestHungLocalReadDoesNotHoldUpClose(t *testing.T) {
+	closeDuringHungRead(t, func(b *testBookie, req *bookiepb.ReadRequest) {
+		if _, err := b.ReadStream(t.Context(), req); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+func closeDuringHungRead(t *testing.T, begin func(*testBookie, *bookiepb.ReadRequest)) {
+	t.Helper()
 	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond, o.ReclaimInterval = -1, 1<<40 })
 	c.create(7)
 	one, _, _ := ledger.NextCommand(storagetest.Append(7, 1, 0, "entry"))
@@ -60,9 +69,7 @@ func TestHungLocalReadDoesNotHoldUpClose(t *testing.T) {
 	a := c.nodes["a"]
 	hang := a.fs.HangIf(simdisk.Nth(1, simdisk.Kinds(simdisk.OpRead)))
 	defer hang.Release()
-	if _, err := a.ReadStream(t.Context(), &bookiepb.ReadRequest{Group: 1, Ledger: 7, MaxEntries: 1}); err != nil {
-		t.Fatal(err)
-	}
+	begin(a, &bookiepb.ReadRequest{Group: 1, Ledger: 7, MaxEntries: 1})
 	<-hang.Reached()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

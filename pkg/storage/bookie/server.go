@@ -2,6 +2,7 @@ package bookie
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -21,6 +22,7 @@ import (
 	"geminga/pkg/storage/bookie/replica"
 	"geminga/pkg/storage/bookierpc"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/readlane"
 	"geminga/rpc/bookiepb"
 )
 
@@ -53,6 +55,7 @@ func (b *Bookie) listen() error {
 func (b *Bookie) serve() {
 	service := &raftnode.Service{Links: b.links, Find: b.transport, Opts: b.opts.Raft}
 	b.lanes = peers.NewLanes(service.Exchange, b.log)
+	b.lanes.ServeReads = b.serveReadLane
 	check := callerCheck{b.self, b.log}
 	b.server = grpc.NewServer(append(bookiepb.ServerOptions(), grpc.Creds(b.lanes),
 		grpc.ChainUnaryInterceptor(check.unary), grpc.ChainStreamInterceptor(check.stream))...)
@@ -70,6 +73,22 @@ func (b *Bookie) serve() {
 			b.failUnlessClosing(fmt.Errorf("listener failed: %w", err))
 		}
 	})
+}
+
+// serveReadLane returns when ctx ends, even if a read hangs on the disk.
+func (b *Bookie) serveReadLane(ctx context.Context, conn net.Conn) error {
+	service := &replica.LedgerService{Groups: b.groups}
+	server := readlane.Server{Check: callerCheck{b.self, b.log}.lane, Read: service.ServeRead}
+	ended := make(chan error, 1)
+	if !b.reads.Go(func() { ended <- server.Serve(ctx, conn) }) {
+		return net.ErrClosed
+	}
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		return net.ErrClosed
+	}
 }
 
 func (b *Bookie) transport(id ledger.GroupID) *raftnode.Transport {
@@ -118,8 +137,8 @@ type callerCheck struct {
 func (c callerCheck) check(ctx context.Context) error {
 	md, _ := grpcmeta.FromIncomingContext(ctx)
 	for _, id := range md.Get(bookiepb.ClusterHeader) {
-		if id != c.self.ClusterID {
-			return status.Errorf(codes.FailedPrecondition, "wrong cluster: %q, this is %q", id, c.self.ClusterID)
+		if err := c.cluster(id); err != nil {
+			return err
 		}
 	}
 	for _, uuid := range md.Get(bookiepb.UUIDHeader) {
@@ -131,12 +150,30 @@ func (c callerCheck) check(ctx context.Context) error {
 		}
 	}
 	for _, to := range md.Get(bookiepb.InstanceHeader) {
-		if id, instance, _ := strings.Cut(to, "/"); id == c.self.BookieID && instance != c.self.Instance {
-			return status.Errorf(codes.FailedPrecondition,
-				"this is another bookie %q than the one that is registered: it lost its disk", id)
+		if err := c.instance(to); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (c callerCheck) cluster(id string) error {
+	if id != c.self.ClusterID {
+		return status.Errorf(codes.FailedPrecondition, "wrong cluster: %q, this is %q", id, c.self.ClusterID)
+	}
+	return nil
+}
+
+func (c callerCheck) instance(to string) error {
+	if id, instance, _ := strings.Cut(to, "/"); id == c.self.BookieID && instance != c.self.Instance {
+		return status.Errorf(codes.FailedPrecondition,
+			"this is another bookie %q than the one that is registered: it lost its disk", id)
+	}
+	return nil
+}
+
+func (c callerCheck) lane(expected readlane.Target) error {
+	return errors.Join(c.cluster(expected.Cluster), c.self.UUID.Check(expected.UUID), c.instance(expected.Instance))
 }
 
 // unary also sends this bookie's identity: see peers.AddressBook.checkInstance.

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"geminga/pkg/storage/bookierpc"
+	"geminga/pkg/storage/readlane"
 	"geminga/pkg/sys/rawconn"
 	"geminga/rpc/bookiepb"
 )
@@ -29,8 +30,9 @@ const (
 
 // conns holds the gRPC connections to the bookies. Each is dialled at first use.
 type conns struct {
-	opts    *Options
-	cluster cluster
+	opts      *Options
+	cluster   cluster
+	readLanes *readlane.Pool
 
 	mu     sync.Mutex
 	byAddr map[string]*[lanes]*grpc.ClientConn
@@ -43,6 +45,7 @@ func newConns(opts *Options) *conns {
 	c := &conns{
 		opts: opts, byAddr: map[string]*[lanes]*grpc.ClientConn{}, reads: map[string]chan struct{}{}, via: map[string]string{},
 	}
+	c.readLanes = readlane.NewPool(opts.Dial, opts.ConnectTimeout)
 	c.cluster.uuid, c.cluster.status = opts.UUID, c.status
 	return c
 }
@@ -68,6 +71,19 @@ func (c *conns) acquireRead(ctx context.Context, address string) (done func(), e
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %s is busy with other reads: %w", bookierpc.ErrNotSent, address, ctx.Err())
 	}
+}
+
+// laneTarget reports false if only gRPC can reach the bookie: it relays calls, and finds out which cluster is the client's.
+func (c *conns) laneTarget(address string) (_ readlane.Target, ok bool) {
+	c.mu.Lock()
+	relayed := c.via[address] != ""
+	c.mu.Unlock()
+	if relayed || !c.cluster.met.Load() || c.opts.Embedded[address] != nil {
+		return readlane.Target{}, false
+	}
+	return readlane.Target{
+		Address: address, Cluster: c.cluster.adoptID(""), UUID: c.cluster.uuid.Get(), Instance: c.cluster.instanceAt(address),
+	}, true
 }
 
 // targetScheme makes gRPC dial an address as it is.
@@ -158,6 +174,7 @@ func (c *conns) ready(ctx context.Context, address string, l lane) (*grpc.Client
 }
 
 func (c *conns) close() {
+	c.readLanes.Close()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true

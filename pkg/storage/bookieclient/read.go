@@ -35,6 +35,10 @@ type reader struct {
 	shared    sharedReads
 }
 
+// neighbours is how many ledgers in a row are read from the same replica. Ledgers that began together, like a topic's partitions,
+// are interleaved in the journal. If each had another replica, all of those would read the same pages from their disks.
+const neighbours = 64
+
 // readState is the state of one Read over its tries.
 type readState struct {
 	ref       ledger.Ref
@@ -56,7 +60,7 @@ func (rd *reader) read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledg
 	}
 	ctx, cancel := context.WithTimeout(rd.ctx, rd.opts.CallTimeout)
 	defer cancel()
-	r := &readState{ref: ref, next: first, confirmed: confirmed, max: max, turn: uint64(ref.ID)}
+	r := &readState{ref: ref, next: first, confirmed: confirmed, max: max, turn: uint64(ref.ID) / neighbours}
 	r.max.Entries = clamp(r.max.Entries)
 	r.max.Bytes = clamp(r.max.Bytes)
 	var last error
@@ -136,10 +140,21 @@ func (rd *reader) readFrom(ctx context.Context, address string, r *readState) er
 	began = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, rd.opts.TryTimeout)
 	defer cancel()
-	rpc, err := start(ctx, &bookiepb.ReadRequest{
+	req := &bookiepb.ReadRequest{
 		Group: uint32(r.ref.Group), Ledger: uint64(r.ref.ID), First: int64(r.next), Confirmed: int64(r.confirmed),
 		MaxEntries: uint32(r.max.Entries), MaxBytes: uint32(r.max.Bytes),
-	})
+	}
+	if to, ok := rd.conns.laneTarget(address); ok && r.isLong() {
+		result, err := rd.conns.readLanes.Read(ctx, to, req, r.take)
+		if err == nil {
+			return r.end(address, result)
+		}
+		if len(r.entries) > 0 || ctx.Err() != nil {
+			rd.penalties.failed(address, time.Since(began))
+			return bookierpc.TransportError(address, err)
+		}
+	}
+	rpc, err := start(ctx, req)
 	if err != nil {
 		return bookierpc.TransportError(address, err)
 	}
@@ -155,18 +170,24 @@ func (rd *reader) readFrom(ctx context.Context, address string, r *readState) er
 		if err := r.take(resp); err != nil {
 			return fmt.Errorf("%s: %w", address, err)
 		}
-		if resp.Result == nil {
-			continue
+		if resp.Result != nil {
+			return r.end(address, resp.Result)
 		}
-		r.leader = resp.Result.Leader
-		if err := bookierpc.Describe(resp.Result.Plain()); err != nil {
-			return fmt.Errorf("%s: %w", address, err)
-		}
-		if len(r.entries) == 0 {
-			return fmt.Errorf("%w: %s read nothing and gave no reason", bookierpc.ErrProtocol, address)
-		}
-		return nil
 	}
+}
+
+// isLong reports that the read may be worth a connection of its own.
+func (r *readState) isLong() bool { return r.confirmed-r.next >= shortReadEntries && r.max.Entries > 1 }
+
+func (r *readState) end(address string, result *bookiepb.Result) error {
+	r.leader = result.Leader
+	if err := bookierpc.Describe(result.Plain()); err != nil {
+		return fmt.Errorf("%s: %w", address, err)
+	}
+	if len(r.entries) == 0 {
+		return fmt.Errorf("%w: %s read nothing and gave no reason", bookierpc.ErrProtocol, address)
+	}
+	return nil
 }
 
 // take verifies and keeps the entries of one message. Each has a reference to its buffer.
@@ -179,6 +200,9 @@ func (r *readState) take(resp *bookiepb.ReadBody) error {
 		return fmt.Errorf("%w: entries from %d, expected %d", bookierpc.ErrProtocol, resp.First, r.next)
 	}
 	body := resp.Entries
+	if r.entries == nil {
+		r.entries = make([]ledger.Entry, 0, r.expectedEntries(resp))
+	}
 	for range resp.Count {
 		payload, rest, err := nextEntry(body, resp.InProcess)
 		if err != nil {
@@ -197,6 +221,13 @@ func (r *readState) take(resp *bookiepb.ReadBody) error {
 		return fmt.Errorf("%w: %d bytes after the last entry", bookierpc.ErrProtocol, len(body))
 	}
 	return nil
+}
+
+// expectedEntries guesses the length of the whole answer from its first message.
+func (r *readState) expectedEntries(first *bookiepb.ReadBody) int {
+	const most = 1024
+	meanSize := max(1, len(first.Entries)/int(max(1, first.Count)))
+	return min(most, r.max.Entries, int(min(most, r.confirmed-r.next))+1, r.max.Bytes/meanSize+1)
 }
 
 func nextEntry(body []byte, verified bool) (payload, rest []byte, err error) {

@@ -31,9 +31,9 @@ func TestReadOfWhatIsGone(t *testing.T) {
 				}
 				return bookiepb.Code_BEHIND
 			}})
-			_, err := read(t, c, ledger.Ref{ID: 30 + id, Group: 1}, 0, 2, ledger.Limits{})
+			_, err := read(t, c, ledger.Ref{ID: 30 + id*neighbours, Group: 1}, 0, 2, ledger.Limits{})
 			if n := asked.Load(); !errors.Is(err, want) || n > 2 {
-				t.Errorf("ledger %d: %v after %d questions", 30+id, err, n)
+				t.Errorf("ledger %d: %v after %d questions", 30+id*neighbours, err, n)
 			}
 		}
 	}
@@ -95,7 +95,7 @@ func TestReadsSkipAFailedReplica(t *testing.T) {
 				c := f.client(t, nil)
 				ready(t, c, 1)
 				a := f.readable(t, c, 1)
-				first := int(a.ref.ID) % 3
+				first := int(a.ref.ID) / neighbours % 3
 				over := make(chan struct{})
 				defer close(over)
 				if hangs {
@@ -140,4 +140,40 @@ func TestFailedReplicaIsAskedLast(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// The fake speaks only gRPC, like a released bookie.
+func TestLongReadsOfABookieWithoutLanes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, 1)
+		c := f.client(t, nil)
+		ready(t, c, 1)
+		a := f.readable(t, c, 40)
+		began := time.Now()
+		for range 3 {
+			if got, err := read(t, c, a.ref, 0, 39, ledger.Limits{Entries: 99, Bytes: 1 << 20}); err != nil || len(got) != 40 {
+				t.Fatalf("read %d entries: %v", len(got), err)
+			}
+		}
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("the reads have waited for %v", waited)
+		}
+	})
+}
+
+func TestNeighbouringLedgersAreReadFromOneReplica(t *testing.T) {
+	f := newFakeCluster(t, 3, 1)
+	c := f.client(t, nil)
+	ready(t, c, 1)
+	var asked atomic.Int64
+	f.setHooks(hooks{read: func(b *fakeBookie, _ *bookiepb.ReadRequest) bookiepb.Code {
+		asked.Store(int64(b.index))
+		return bookiepb.Code_NO_LEDGER
+	}})
+	for id, want := range map[ledger.ID]int64{1: 0, 2: 0, 63: 0, 64: 1, 65: 1, 128: 2, 192: 0} {
+		_, err := read(t, c, ledger.Ref{ID: id, Group: 1}, 0, 99, ledger.Limits{})
+		if !errors.Is(err, ledger.ErrNoLedger) || asked.Load() != want {
+			t.Errorf("ledger %d was read from bookie %d, want %d: %v", id, asked.Load(), want, err)
+		}
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"geminga/pkg/security/mtls"
+	"geminga/pkg/storage/readlane"
 	"geminga/pkg/sys/lifetime"
 	"geminga/pkg/sys/rawconn"
 	"geminga/rpc/bookiepb"
@@ -27,6 +28,9 @@ type Lanes struct {
 	ctx                              context.Context
 	cancel                           context.CancelFunc
 	warnings                         logLimiter
+
+	// ServeReads gets the brokers' connections that start with readlane.FirstByte. It may be set before the first connection.
+	ServeReads func(context.Context, net.Conn) error
 
 	serving lifetime.Group
 }
@@ -52,20 +56,28 @@ func (ls *Lanes) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo,
 		ls.log.Warn("a peer uses TLS, and this bookie does not: see clusterSecretsDirectory", "peer", conn.RemoteAddr().String())
 	}
 	all := &replayConn{Conn: conn, all: io.MultiReader(bytes.NewReader(first), conn)}
-	if first[0] != bookiepb.LaneMagic[0] {
+	switch {
+	case first[0] == bookiepb.LaneMagic[0]:
+		ls.takeOver(all, ls.serve)
+	case first[0] == readlane.FirstByte && ls.ServeReads != nil:
+		ls.takeOver(conn, ls.ServeReads)
+	default:
 		return ls.TransportCredentials.ServerHandshake(all)
 	}
+	return nil, nil, credentials.ErrConnDispatched
+}
+
+func (ls *Lanes) takeOver(conn net.Conn, serve func(context.Context, net.Conn) error) {
 	started := ls.serving.Go(func() {
 		defer conn.Close()
 		defer context.AfterFunc(ls.ctx, func() { _ = conn.Close() })()
-		if err := ls.serve(ls.ctx, all); !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-			ls.log.Debug("a Raft connection ended", "peer", conn.RemoteAddr(), "error", err)
+		if err := serve(ls.ctx, conn); !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+			ls.log.Debug("a lane ended", "peer", conn.RemoteAddr(), "error", err)
 		}
 	})
 	if !started {
 		_ = conn.Close()
 	}
-	return nil, nil, credentials.ErrConnDispatched
 }
 
 // Stop closes all lanes and waits for their handlers. It is idempotent.

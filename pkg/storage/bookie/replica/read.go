@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/bulk"
 	"geminga/pkg/sys/sharedbuf"
 	"geminga/rpc/bookiepb"
 )
@@ -69,6 +70,8 @@ func (s *LedgerService) ServeRead(ctx context.Context, req *bookiepb.ReadRequest
 		return send(&bookiepb.ReadBody{Result: fault.Failure(err, "")})
 	}
 	answer := readAnswer{send: send, next: r.next}
+	bulk.Begin()
+	defer bulk.End()
 	err := r.run(ctx, &answer)
 	r.cached.buf.Release()
 	answer.flush()
@@ -81,7 +84,12 @@ func (s *LedgerService) ServeRead(ctx context.Context, req *bookiepb.ReadRequest
 
 // run sends chunks up to the limits. It drops an error after the first entry; the client's next read meets it again.
 func (r *reading) run(ctx context.Context, answer *readAnswer) error {
+	yielded := 0
 	for r.next <= r.confirmed && r.more() && answer.err == nil {
+		if answer.sent-yielded >= bulk.Piece {
+			yielded = answer.sent
+			bulk.Yield()
+		}
 		at, err := r.find(ctx)
 		if err == nil && !r.sendInPlace(at, answer) {
 			err = r.sendFromRecord(at, answer)
