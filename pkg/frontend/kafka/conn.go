@@ -189,6 +189,7 @@ func (c *conn) aside(work, next func()) {
 			if c.IsClosed {
 				c.session.Close()
 			}
+			c.readAheadAfterWrite()
 			next()
 			c.writeAnswers()
 			if c.ending == nil {

@@ -66,6 +66,7 @@ type fetchedPartition struct {
 // The first batch comes even if it is beyond the limits. See abortedList for read_committed.
 func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Response {
 	f := &fetched{FetchResponse: kmsg.NewPtrFetchResponse(), request: req, showsMarkers: c.showsMarkers(req)}
+	c.readAhead()
 	req.MaxBytes = c.withinQuota(req.MaxBytes)
 	f.plan = c.session.Begin(req, c.readers.outdated(c), time.Now())
 	if f.plan.ID != 0 {
@@ -111,17 +112,30 @@ func (f *fetched) visit(ctx context.Context, c *conn, partitions []*fetchsession
 
 // takeTurns leaves some of the partitions whose consumer is behind to its next fetches.
 func (f *fetched) takeTurns(turns *catchup.Turns) {
-	var behind []*catchup.Partition
+	turns.Begin(time.Now(), f.backlogs(), int(f.request.MinBytes))
+	for i := range f.partitions {
+		p := &f.partitions[i]
+		p.waitsForTurn = p.continuesBacklog() && p.reader.catchUp.Waits()
+	}
+}
+
+// planReads chooses the partitions to read ahead.
+func (f *fetched) planReads(rs *readers, now time.Time) {
+	rs.catchUp.End(now, f.backlogs())
+	for i := range f.partitions {
+		if p := &f.partitions[i]; p.continuesBacklog() && p.reader.catchUp.IsNext() {
+			rs.plan(p)
+		}
+	}
+}
+
+func (f *fetched) backlogs() (behind []*catchup.Partition) {
 	for i := range f.partitions {
 		if p := &f.partitions[i]; p.continuesBacklog() {
 			behind = append(behind, &p.reader.catchUp)
 		}
 	}
-	turns.Begin(time.Now(), behind, int(f.request.MinBytes))
-	for i := range f.partitions {
-		p := &f.partitions[i]
-		p.waitsForTurn = p.continuesBacklog() && p.reader.catchUp.Waits()
-	}
+	return behind
 }
 
 func (p *fetchedPartition) continuesBacklog() bool {
@@ -135,10 +149,13 @@ func (f *fetched) wantsMore() bool {
 // finish leaves the partitions that the answer names.
 func (f *fetched) finish(ctx context.Context, c *conn) {
 	confirmOwner, now := c.front.confirmOwner(ctx), time.Now()
+	for i := range f.partitions {
+		f.partitions[i].finish(c, confirmOwner, now)
+	}
+	f.planReads(&c.readers, now)
 	named := f.partitions[:0]
 	for i := range f.partitions {
 		p := &f.partitions[i]
-		p.finish(c, confirmOwner, now)
 		if f.showsMarkers {
 			p.hideGapAtEnd()
 		}
@@ -150,7 +167,6 @@ func (f *fetched) finish(ctx context.Context, c *conn) {
 		}
 	}
 	f.partitions = named
-	c.readers.catchUp.End(now)
 }
 
 // showsMarkers recognizes the Reader of segmentio/kafka-go by its pair of versions, which no other client has. It hands markers
@@ -194,11 +210,11 @@ func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) err
 		r.loaded.Topic.Fetchers().SetWaitsForStore(c, p.bytes == 0 && (p.waitsForStore || errors.Is(p.err, ledger.ErrUnreadable)))
 	}
 	r.reached.offset = p.offset
-	if p.isBehind() {
-		r.ahead = r.log.ReadAhead(r.next, min(p.limit, maxFetch), p.committed, &c.front.ahead)
-	}
 	if !p.waitsForTurn { // an object store is fast only if all partitions read at once
 		c.readers.catchUp.Served(&r.catchUp, p.bytes, p.isBehind() && !r.log.UsesStore())
+	}
+	if p.isBehind() && r.log.UsesStore() {
+		c.readers.plan(p)
 	}
 	if p.endsInGap {
 		skip := kafkabatch.SkipBatch(p.offset)
@@ -266,6 +282,7 @@ func (f *fetched) readOnce(ctx context.Context, p *fetchedPartition, room int) b
 	defer got.Release()
 	r.marker.Begin()
 	r.marker.Share(r.log, r.loaded.Topic.Fetchers().Several())
+	p.batches = slices.Grow(p.batches, len(got.Entries))
 	taken := 0
 	for ; taken < len(got.Entries) && (taken == 0 || r.pause() == 0); taken++ {
 		entry := &got.Entries[taken]

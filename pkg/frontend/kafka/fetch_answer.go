@@ -10,6 +10,11 @@ func (p *fetchedPartition) hasNews() bool {
 // encode appends the response. The pieces take over the references of the batches.
 func (f *fetched) encode(w writer) (_ []byte, pieces []piece) {
 	version, topics := f.request.Version, f.byTopic()
+	batches := 0
+	for i := range f.partitions {
+		batches += len(f.partitions[i].batches)
+	}
+	pieces = make([]piece, 0, batches)
 	w.int32(f.ThrottleMillis)
 	if version >= 7 {
 		w.int16(f.plan.ErrorCode)

@@ -41,13 +41,47 @@ type reached struct {
 	offset  int64
 }
 
-// readers are the partitions that a connection reads. Only its handlers use them.
+// readers are the partitions that a connection reads. Its handlers use them, and its loop while no handler runs.
 type readers struct {
 	byKey   map[partitionKey]*partitionReader
 	reached map[string]*reached // by the partition's full name
 	grants  int64               // Authorizer.GrantChanges when they were opened
 	turn    int                 // of the fetches
 	catchUp catchup.Turns
+	planned []plannedRead
+}
+
+// plannedRead is the next answer of a partition whose consumer is behind.
+type plannedRead struct {
+	reader    *partitionReader
+	maxBytes  int
+	committed bool
+}
+
+func (rs *readers) plan(p *fetchedPartition) {
+	if !p.reader.ahead.Reads(p.offset, p.committed) {
+		rs.planned = append(rs.planned, plannedRead{p.reader, min(p.limit, maxFetch), p.committed})
+	}
+}
+
+// readAheadAfterWrite begins the planned reads in the loop's next turn, when the socket has the last answer. Begun earlier, they
+// would take the processors from that write, and the consumer would wait for them instead of working meanwhile.
+func (c *conn) readAheadAfterWrite() {
+	if len(c.readers.planned) == 0 {
+		return
+	}
+	c.Post(func() {
+		if !c.busy && !c.IsClosed {
+			c.readAhead()
+		}
+	})
+}
+
+func (c *conn) readAhead() {
+	for _, p := range c.readers.planned {
+		p.reader.ahead = p.reader.log.ReadAhead(p.reader.next, p.maxBytes, p.committed, &c.front.ahead)
+	}
+	c.readers.planned = nil
 }
 
 // outdated reports that permissions have changed since the readers were opened.

@@ -13,27 +13,36 @@ type consumer struct {
 	served     [12]int
 	now        time.Time
 	minBytes   int
+	reading    time.Duration // of each Fetch
+	unprepared int           // partitions that were served without having been read ahead
+}
+
+func (c *consumer) those(that func(*Partition) bool) (found []*Partition) {
+	for i := range c.partitions {
+		if that(&c.partitions[i]) {
+			found = append(found, &c.partitions[i])
+		}
+	}
+	return found
 }
 
 // fetch returns how many partitions the last of n answers has.
 func (c *consumer) fetch(n int, roundTrip, workPerPartition time.Duration) (size int) {
 	for range n {
-		var behind []*Partition
-		for i := range c.partitions {
-			if c.partitions[i].IsBehind() {
-				behind = append(behind, &c.partitions[i])
-			}
-		}
-		c.turns.Begin(c.now, behind, c.minBytes)
+		c.turns.Begin(c.now, c.those((*Partition).IsBehind), c.minBytes)
 		size = 0
 		for i := range c.partitions {
 			if !c.partitions[i].Waits() {
+				if !c.partitions[i].IsNext() {
+					c.unprepared++
+				}
 				c.turns.Served(&c.partitions[i], 1_000_000, true)
 				c.served[i]++
 				size++
 			}
 		}
-		c.turns.End(c.now)
+		c.now = c.now.Add(c.reading)
+		c.turns.End(c.now, c.those((*Partition).IsBehind))
 		c.now = c.now.Add(roundTrip + time.Duration(size)*workPerPartition)
 	}
 	return size
@@ -69,6 +78,23 @@ func TestAllPartitionsGetTheSameShare(t *testing.T) {
 		c.fetch(200, time.Duration(millis)*time.Millisecond, 0)
 		if slices.Max(c.served[:])-slices.Min(c.served[:]) > 1 {
 			t.Errorf("at %d ms the partitions are served %v times", millis, c.served)
+		}
+	}
+}
+
+func TestThePartitionsOfTheNextAnswersAreReadAhead(t *testing.T) {
+	for _, want := range []struct {
+		roundTrip, reading time.Duration
+		ahead              int
+	}{
+		{0, time.Millisecond, 4}, {0, 30 * time.Millisecond, 12}, {50 * time.Millisecond, time.Millisecond, 12},
+	} {
+		c := consumer{reading: want.reading}
+		c.fetch(70, want.roundTrip, 0)
+		c.unprepared = 0
+		c.fetch(50, want.roundTrip, 0)
+		if ahead := len(c.those((*Partition).IsNext)); ahead != want.ahead || c.unprepared > 0 {
+			t.Errorf("%d are read ahead, and %d were served unprepared; want %+v", ahead, c.unprepared, want)
 		}
 	}
 }
