@@ -5,7 +5,6 @@ package host
 import (
 	"errors"
 	"io"
-	"os"
 	"time"
 )
 
@@ -16,5 +15,5 @@ func NewTicker(time.Duration) (io.ReadCloser, error) { return nil, errors.ErrUns
 
 func connections(int) []connection { return nil }
 
-// Evict needs Linux.
-func Evict(*os.File) error { return errors.ErrUnsupported }
+// OccupyMemory needs Linux.
+func OccupyMemory(int) (release func(), _ error) { return nil, errors.ErrUnsupported }

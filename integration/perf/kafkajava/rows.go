@@ -13,28 +13,32 @@ const (
 	recordBytes = 1000 // as in Load.java
 	partitions  = 12
 	// passRecords is how much of the backlog one pass reads.
-	passRecords = 2_000_000
+	passRecords, allRecords = 2_000_000, 1 << 30
 )
 
 // row is one load.
 type row struct {
-	key, title string
-	run        func(t turn) (sample, error)
-	reads      bool // a backlog, as fast as it can
-	manyTopics bool // its partitions would burden the other rows, so it comes after their last round
+	key, title    string
+	run           func(t turn) (sample, error)
+	reads         bool // a backlog, as fast as it can
+	manyTopics    bool // its partitions would burden the other rows, so it comes after their last round
+	shortOfMemory bool // see series.shrinkPageCache; it also comes after the others
 }
 
 func rows() []row {
 	return []row{
 		{key: "write", title: "write", run: turn.write},
 		{key: "first", title: "read what was just written, once", reads: true, run: turn.readFirst},
-		{key: "again", title: "read a backlog again", reads: true, run: func(t turn) (sample, error) { return t.read(1, false) }},
-		{key: "groups", title: "five groups read it at once", reads: true, run: func(t turn) (sample, error) { return t.read(5, false) }},
-		{key: "evicted", title: "read it from the disk", reads: true, run: func(t turn) (sample, error) { return t.read(1, true) }},
+		{key: "again", title: "read a backlog again", reads: true, run: backlog{1, passRecords}.read},
+		{key: "groups", title: "five groups read it at once", reads: true, run: backlog{5, passRecords}.read},
 		{key: "steady", title: "2,000/s to one consumer", run: steady{partitions: partitions, rate: 2000, consumers: 1}.run},
 		{
 			key: "catch-up", title: "the same, while another reads the backlog",
 			run: steady{partitions: partitions, rate: 2000, consumers: 1, catchUp: true}.run,
+		},
+		{
+			key: "large", title: "read a backlog that is larger than the page cache", reads: true, shortOfMemory: true,
+			run: backlog{1, allRecords}.read,
 		},
 		{
 			key: "consumers", title: "500/s to 1,000 consumers", manyTopics: true,
@@ -125,9 +129,15 @@ func (t turn) write() (sample, error) {
 	if err := t.create(t.backlog(), partitions); err != nil {
 		return sample{}, err
 	}
-	t.unread = true
+	t.unread, t.records = true, 0
+	return t.extendBacklog()
+}
+
+func (t turn) extendBacklog() (sample, error) {
 	defer syscall.Sync() // or the next turn would pay for writing back this one
-	return t.measure(t.command("write %s %d", t.backlog(), t.seconds))
+	s, err := t.measure(t.command("write %s %d", t.backlog(), t.seconds))
+	t.records += s.records
+	return s, err
 }
 
 // readFirst lasts as long as it takes to read all that one round has written.
@@ -138,7 +148,7 @@ func (t turn) readFirst() (sample, error) {
 		}
 	}
 	t.unread = false
-	return t.measure(t.command("read %s 1 %d", t.backlog(), 1<<30))
+	return t.measure(t.command("read %s 1 %d", t.backlog(), allRecords))
 }
 
 func (t turn) needBacklog() (err error) {
@@ -148,18 +158,16 @@ func (t turn) needBacklog() (err error) {
 	return err
 }
 
+// backlog is a load of groups that each read so many records.
+type backlog struct{ groups, records int }
+
 // read begins again at the start of the backlog until the time is over.
-func (t turn) read(groups int, evict bool) (sum sample, _ error) {
+func (l backlog) read(t turn) (sum sample, _ error) {
 	if err := t.needBacklog(); err != nil {
 		return sum, err
 	}
 	for sum.seconds < float64(t.seconds) {
-		if evict {
-			if err := t.evict(); err != nil {
-				return sum, err
-			}
-		}
-		pass, err := t.measure(t.command("read %s %d %d", t.backlog(), groups, passRecords))
+		pass, err := t.measure(t.command("read %s %d %d", t.backlog(), l.groups, l.records))
 		if err != nil {
 			return sum, err
 		}

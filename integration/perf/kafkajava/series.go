@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geminga/integration/perf/floor"
+	"geminga/integration/perf/host"
 	"geminga/integration/perf/peers"
 )
 
@@ -62,12 +63,12 @@ func Run(ctx context.Context, o Options, table io.Writer) (err error) {
 		return err
 	}
 	many := slices.IndexFunc(append(slices.Clone(s.results), &result{row: row{manyTopics: true}}),
-		func(r *result) bool { return r.manyTopics })
+		func(r *result) bool { return r.manyTopics || r.shortOfMemory })
 	if err := s.measure(s.results[:many]); err != nil {
 		return err
 	}
 	for i := many; i < len(s.results) && err == nil; i++ {
-		err = s.measure(s.results[i : i+1])
+		err = s.measureAlone(s.results[i])
 	}
 	s.print(table)
 	return err
@@ -133,6 +134,30 @@ func (s *series) stop() (err error) {
 		err = errors.Join(err, server.stop())
 	}
 	return errors.Join(err, os.RemoveAll(s.Data))
+}
+
+// shrinkPageCache leaves the machine cacheBytes of memory until restore, and makes each backlog three times as large.
+func (s *series) shrinkPageCache() (restore func(), _ error) {
+	const cacheBytes = 1 << 30
+	for _, at := range s.servers {
+		for at.records*recordBytes < 3*cacheBytes {
+			if _, err := (turn{server: at, client: s.client, seconds: warmSeconds}).extendBacklog(); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return host.OccupyMemory(cacheBytes)
+}
+
+func (s *series) measureAlone(r *result) error {
+	if r.shortOfMemory {
+		restore, err := s.shrinkPageCache()
+		if err != nil {
+			return err
+		}
+		defer restore()
+	}
+	return s.measure([]*result{r})
 }
 
 func (s *series) measure(results []*result) error {

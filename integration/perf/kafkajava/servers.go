@@ -2,11 +2,7 @@ package kafkajava
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"geminga/integration/perf/host"
@@ -23,8 +19,9 @@ type server struct {
 	stop             func() error
 
 	topics  map[string]bool
-	written int  // the number in the name of the backlog's topic
-	unread  bool // nobody has read that yet
+	written int     // the number in the name of the backlog's topic
+	records float64 // in that topic
+	unread  bool    // nobody has read that yet
 }
 
 func (s *server) backlog() string { return fmt.Sprint("backlog-", s.written) }
@@ -62,26 +59,4 @@ func startKafka(ctx context.Context, cache, dir string, copies int) (*server, er
 	s := newServer("Kafka "+kafka.Version, running.Address.URL, dir)
 	s.meter, s.stop = host.NewMeter(running.PIDs()...), running.Stop
 	return s, nil
-}
-
-// evict takes the server's files out of the page cache.
-func (s *server) evict() error {
-	return filepath.WalkDir(s.dir, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.Type().IsRegular() {
-			err = evictFile(path)
-		}
-		if errors.Is(err, fs.ErrNotExist) { // the server deletes files meanwhile
-			return nil
-		}
-		return err
-	})
-}
-
-func evictFile(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return host.Evict(f)
 }
