@@ -64,6 +64,7 @@ type Journal struct {
 	tail    *tail
 	blocks  blockSums
 	lent    lentRecords
+	ahead   prefetcher
 	reqs    requests
 	queue   *queue
 	w       *writer // nil in a Reader

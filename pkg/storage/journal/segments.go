@@ -49,6 +49,7 @@ type segments struct {
 	removing map[uint64]struct{} // recycled, but the removal is not durable yet
 	spares   []string            // paths, ready to be renamed
 	open     int
+	newest   uint64
 }
 
 // segment is a file of the table.
@@ -74,6 +75,7 @@ func (s *segments) add(seg *segment) {
 		s.open++
 	}
 	s.table[seg.number] = seg
+	s.newest = max(s.newest, seg.number)
 	s.shrinkLocked()
 }
 
@@ -169,6 +171,12 @@ func (s *segments) release(seg *segment) bool {
 		s.closeLocked(seg)
 	}
 	return seg.gone
+}
+
+func (s *segments) isSealed(number uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return number < s.newest
 }
 
 // isUnopenable says whether recovery could not open a segment.

@@ -1,5 +1,7 @@
 package journal
 
+import "geminga/pkg/storage/vfs"
+
 // ReadUnchecked fills buf with the bytes of a record's data from an offset on, from memory or through the page cache. It verifies
 // nothing, so the caller must have checksums of its own. It reports false for a pruned record and after any error: ReadPiece then
 // reads the bytes, or names what is wrong.
@@ -19,6 +21,13 @@ func (g *Group) ReadUnchecked(index uint64, offset uint32, buf []byte) bool {
 		return false
 	}
 	defer g.j.segs.release(seg)
+	last := at.Offset + skip + int64(len(buf)) - 1
+	w := window{at.Segment, last - last%windowLen}
+	g.j.ahead.before(w, len(buf), func() {
+		if g.j.segs.isSealed(w.segment) { // cached pages beyond the writer would be in the way of its direct writes
+			vfs.Prefetch(seg.file, w.offset, windowLen)
+		}
+	})
 	if _, err := seg.file.ReadAt(buf, at.Offset+skip); err != nil {
 		return false
 	}

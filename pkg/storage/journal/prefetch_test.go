@@ -1,0 +1,24 @@
+package journal
+
+import "testing"
+
+// The journal holds batches of 16 KiB of all partitions in turn. A consumer takes 64 of a partition at a time.
+func TestWindowsArePrefetchedOnlyIfMuchOfThemIsRead(t *testing.T) {
+	const batch, windows = 16 << 10, 2000
+	for _, want := range []struct{ partitions, read, least, most int }{
+		{1, 1, 1990, 2000}, {10, 10, 1990, 2000}, {100, 100, 1940, 2000}, {10, 3, 1900, 2000}, {10, 1, 0, 0}, {100, 1, 0, 0},
+		{100, 10, 0, 800},
+	} {
+		var p prefetcher
+		loads := 0
+		for first := 0; first < windows*windowLen/batch; first += 64 * want.partitions {
+			for i := range 64 * want.read {
+				offset := int64(first+i/64+i%64*want.partitions) * batch
+				p.before(window{1, offset - offset%windowLen}, batch, func() { loads++ })
+			}
+		}
+		if loads < want.least || loads > want.most || len(p.known) > maxWindows {
+			t.Errorf("%d windows were loaded and %d are remembered, want %+v", loads, len(p.known), want)
+		}
+	}
+}
