@@ -300,10 +300,11 @@ var layout = map[string]rules{
 	"storage/bookie/settings": {"bookiepb selfreport tracing vfs", false, false},
 	"storage/bookieclient":    {"bookiepb bookierpc clusteruuid ledger lifetime metadata rawconn readlane series tracing", true, true},
 	"storage/bookierpc":       {"bookiepb ledger metadata", true, false},
-	"storage/journal":         {"series sharedbuf vfs", true, true},
+	"storage/journal":         {"readgate series sharedbuf vfs", true, true},
 	"storage/ledger":          {"invariant", false, false},
 	"storage/metadata":        {"invariant ledger", false, false},
 	"storage/objectstore":     {"", false, false},
+	"storage/readgate":        {"ring", false, true},
 	"storage/readlane":        {"bookiepb bulk rawconn sharedbuf", true, true},
 	"storage/vfs":             {"", true, true},
 

@@ -28,6 +28,11 @@ func blocksOf(k *RecordCopy) *blocks {
 	return b
 }
 
+// around widens a range of the data to whole blocks.
+func (b *blocks) around(from, to int) (start, end int) {
+	return from / blockLen * blockLen, min(int(b.length), (to+blockLen-1)/blockLen*blockLen)
+}
+
 // footprint is about the memory of b and of its place in a map.
 func (b *blocks) footprint() int { return 160 + 8*len(b.pieces) + 4*len(b.sums) }
 
@@ -98,8 +103,8 @@ func (j *Journal) readBlocks(p Place, b *blocks, piece Piece, buf []byte) ([]byt
 		return nil, ErrNotFound
 	}
 	to := from + int(piece.Length)
-	start := from / blockLen * blockLen
-	size := min(int(b.length), (to+blockLen-1)/blockLen*blockLen) - start
+	start, end := b.around(from, to)
+	size := end - start
 	buf = slices.Grow(buf[:0], size)[:size]
 	if err := j.readFile(p, recordHeaderLen+int64(start), buf); err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"errors"
+	"slices"
 	"sync"
 
 	"geminga/pkg/storage/vfs"
@@ -79,7 +80,7 @@ func (g *Group) BorrowCopy(index uint64) (RecordCopy, *sharedbuf.Buffer, error) 
 // ordinary read then finds and reports what is wrong.
 func (g *Group) readDirect(index uint64, p Place) (RecordCopy, *sharedbuf.Buffer) {
 	j := g.j
-	if p.Length < minDirect || j.opts.Buffered || !j.opts.SyncData || j.tail.read(p.Segment, p.Offset, nil) {
+	if !j.readsDirectly(p) || j.tail.read(p.Segment, p.Offset, nil) {
 		return RecordCopy{}, nil
 	}
 	seg, err := j.segs.acquire(p.Segment)
@@ -93,13 +94,31 @@ func (g *Group) readDirect(index uint64, p Place) (RecordCopy, *sharedbuf.Buffer
 	buf := sharedbuf.Get(size) // Go aligns memory of this size to pages
 	var h recordHeader
 	record := buf.Bytes()[from:to]
-	if vfs.ReadDirect(seg.file, buf.Bytes()[:size], p.Offset-int64(from)) < to ||
+	if j.readInTurn(seg.file, buf.Bytes()[:size], p.Offset-int64(from)) < to ||
 		h.flaw(record, p, true) != "" || h.group != g.id || h.index != index {
 		buf.Release()
 		return RecordCopy{}, nil
 	}
 	j.metrics.read(false)
 	return h.toCopy(record), buf
+}
+
+func (j *Journal) readsDirectly(p Place) bool {
+	return p.Length >= minDirect && !j.opts.Buffered && j.opts.SyncData
+}
+
+// readInTurn is vfs.ReadDirect in the steps that the gate allows.
+func (j *Journal) readInTurn(f vfs.File, buf []byte, off int64) (n int) {
+	j.metrics.waited(j.gate.Read(len(buf), func(atOnce int) {
+		for step := range slices.Chunk(buf, atOnce) {
+			got := vfs.ReadDirect(f, step, off+int64(n))
+			n += got
+			if got < len(step) {
+				return
+			}
+		}
+	}))
+	return n
 }
 
 // lentRecords stands in for the page cache: a read often ends within a record, and the next begins there. A Place is never

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"geminga/pkg/storage/readgate"
 	"geminga/pkg/storage/vfs"
 )
 
@@ -65,6 +66,7 @@ type Journal struct {
 	blocks  blockSums
 	lent    lentRecords
 	ahead   prefetcher
+	gate    *readgate.Gate
 	reqs    requests
 	queue   *queue
 	w       *writer // nil in a Reader
@@ -76,7 +78,7 @@ func newJournal(o Options) (*Journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("journal: instruments: %w", err)
 	}
-	j := &Journal{opts: o, metrics: m, tail: newTail(o.TailSize)}
+	j := &Journal{opts: o, metrics: m, tail: newTail(o.TailSize), gate: readgate.New()}
 	j.groups = &groupSet{journal: j, byID: map[uint32]*Group{}}
 	j.segs, j.queue = newSegments(&j.opts), newQueue(&j.opts)
 	return j, nil
@@ -94,7 +96,7 @@ func Open(o Options) (*Journal, error) {
 	}
 	j.w = &writer{
 		opts: &j.opts, metrics: j.metrics, queue: j.queue, groups: j.groups, segs: j.segs, tail: j.tail,
-		prep: newPreparer(j.segs, o.Logger), recycle: j.Recycle, syncer: vfs.NewSyncer(),
+		prep: newPreparer(j.segs, o.Logger), recycle: j.Recycle, syncer: vfs.NewSyncer(), gate: j.gate,
 		begun: make(chan error, 1), done: make(chan struct{}),
 	}
 	start := time.Now()

@@ -19,6 +19,7 @@ type metrics struct {
 	batches  *atomic.Int64
 	syncs    *atomic.Int64
 	syncTime metric.Float64Histogram
+	readWait metric.Float64Counter
 	segments metric.Int64Counter
 	noSpace  metric.Int64Counter
 	corrupt  metric.Int64Counter
@@ -44,12 +45,16 @@ func newMetrics(p metric.MeterProvider) (*metrics, error) {
 		metric.WithDescription("Time of one write and its sync"),
 		metric.WithExplicitBucketBoundaries(.00005, .0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, 1, 5, 10))
 	failed = cmp.Or(failed, err)
+	readWait, err := m.Float64Counter("geminga.journal.read.wait", metric.WithUnit("s"),
+		metric.WithDescription("Time for which reads of backlogs have waited, so that the disk stays free for appends"))
+	failed = cmp.Or(failed, err)
 	all := &metrics{
 		bytes:    total("geminga.journal.written", "By", "Bytes written, headers and padding included"),
 		records:  total("geminga.journal.records", "{record}", "Records written"),
 		batches:  total("geminga.journal.batches", "{batch}", "Writes, each of all that had gathered"),
 		syncs:    total("geminga.journal.syncs", "{sync}", "Syncs of segments"),
 		syncTime: syncTime,
+		readWait: readWait,
 		segments: counter("geminga.journal.segments.opened", "{segment}", "Segments begun"),
 		noSpace:  counter("geminga.journal.refused.no.space", "{call}", "Calls refused because the disk is full"),
 		corrupt:  counter("geminga.journal.corrupt", "{record}", "Damaged records met"),
@@ -62,6 +67,7 @@ func newMetrics(p metric.MeterProvider) (*metrics, error) {
 	all.damaged(0) // exported from the start: an alert on its increase would miss the first one
 	all.noSpace.Add(context.Background(), 0)
 	all.scrubbed(0)
+	all.waited(0)
 	return all, nil
 }
 
@@ -89,6 +95,8 @@ func (m *metrics) synced(d time.Duration) {
 	m.syncs.Add(1)
 	m.syncTime.Record(context.Background(), d.Seconds())
 }
+
+func (m *metrics) waited(d time.Duration) { m.readWait.Add(context.Background(), d.Seconds()) }
 
 func (m *metrics) began()          { m.segments.Add(context.Background(), 1) }
 func (m *metrics) full(calls int)  { m.noSpace.Add(context.Background(), int64(calls)) }

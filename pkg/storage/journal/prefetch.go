@@ -1,6 +1,9 @@
 package journal
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 const (
 	windowLen = 2 << 20
@@ -8,6 +11,8 @@ const (
 	maxWindows = 256
 	// maxWaste is how many bytes may be prefetched for each byte that is read.
 	maxWaste = 4
+	// Credit ends when no new window was read for so long. The next reader may want much less of each.
+	creditLife = 5 * time.Second
 )
 
 // window is an aligned part of a segment.
@@ -22,6 +27,7 @@ type window struct {
 type prefetcher struct {
 	mu     sync.Mutex
 	credit int
+	moved  time.Time             // when a read last came to a new window
 	known  map[window]*sync.Once // nil: it is not prefetched
 	order  [maxWindows]window
 	next   int
@@ -34,6 +40,13 @@ func (p *prefetcher) before(w window, n int, load func()) {
 	}
 }
 
+// hasCredit reports whether the next new window will be prefetched.
+func (p *prefetcher) hasCredit() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.credit >= windowLen
+}
+
 func (p *prefetcher) visit(w window, n int) *sync.Once {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -42,6 +55,10 @@ func (p *prefetcher) visit(w window, n int) *sync.Once {
 	if known {
 		return once
 	}
+	if time.Since(p.moved) > creditLife {
+		p.credit = 0
+	}
+	p.moved = time.Now()
 	if p.credit >= windowLen {
 		once = new(sync.Once)
 	}

@@ -1,6 +1,11 @@
 package journal
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"geminga/pkg/testkit/bubble"
+)
 
 // The journal holds batches of 16 KiB of all partitions in turn. A consumer takes 64 of a partition at a time.
 func TestWindowsArePrefetchedOnlyIfMuchOfThemIsRead(t *testing.T) {
@@ -20,5 +25,22 @@ func TestWindowsArePrefetchedOnlyIfMuchOfThemIsRead(t *testing.T) {
 		if loads < want.least || loads > want.most || len(p.known) > maxWindows {
 			t.Errorf("%d windows were loaded and %d are remembered, want %+v", loads, len(p.known), want)
 		}
+	}
+}
+
+func TestALaterReaderDoesNotInheritTheCreditOfAnEarlierOne(t *testing.T) {
+	for pause, want := range map[time.Duration]bool{time.Second: true, time.Minute: false} {
+		bubble.Test(t, func(t *testing.T) {
+			var p prefetcher
+			for i := range int64(10) {
+				p.before(window{1, i * windowLen}, windowLen, func() {})
+			}
+			<-time.After(pause)
+			loaded := false
+			p.before(window{2, 0}, 1, func() { loaded = true })
+			if loaded != want {
+				t.Errorf("after %v, the window is loaded: %v", pause, loaded)
+			}
+		})
 	}
 }

@@ -24,8 +24,9 @@ func (g *Group) ReadUnchecked(index uint64, offset uint32, buf []byte) bool {
 	last := at.Offset + skip + int64(len(buf)) - 1
 	w := window{at.Segment, last - last%windowLen}
 	g.j.ahead.before(w, len(buf), func() {
-		if g.j.segs.isSealed(w.segment) { // cached pages beyond the writer would be in the way of its direct writes
-			vfs.Prefetch(seg.file, w.offset, windowLen)
+		// Cached pages beyond the writer would be in the way of its direct writes.
+		if cache, ok := seg.file.(vfs.PageCache); ok && g.j.segs.isSealed(w.segment) && !cache.Cached(w.offset+windowLen-1) {
+			g.j.prefetch(cache, windowLen, vfs.Extent{From: w.offset, To: w.offset + windowLen})
 		}
 	})
 	if _, err := seg.file.ReadAt(buf, at.Offset+skip); err != nil {

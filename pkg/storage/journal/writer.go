@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"geminga/pkg/storage/readgate"
 	"geminga/pkg/storage/vfs"
 )
 
@@ -20,6 +21,7 @@ type writer struct {
 	prep    *preparer
 	recycle func(segment uint64) error
 	syncer  *vfs.Syncer
+	gate    *readgate.Gate
 
 	id    uint64 // of the journal
 	old   oldSegment
@@ -207,7 +209,9 @@ func (w *writer) writeSync(file vfs.File, buf []byte, off int64, sync bool) erro
 		return err
 	}
 	if sync {
-		w.metrics.synced(time.Since(start))
+		took := time.Since(start)
+		w.metrics.synced(took)
+		w.gate.Wrote(len(buf), start, took)
 	}
 	return nil
 }

@@ -40,6 +40,3 @@ func (*directFile) read(*os.File, []byte, int64) int { return 0 }
 func (*directFile) close() error { return nil }
 
 func size(s *unix.Statfs_t) uint64 { return s.Blocks * uint64(s.Bsize) }
-
-// Prefetch does nothing: it needs Linux.
-func Prefetch(File, int64, int) {}

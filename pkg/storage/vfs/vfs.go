@@ -49,3 +49,19 @@ type File interface {
 	// Size returns the length.
 	Size() (int64, error)
 }
+
+// PageCache is implemented by the files of Disk on Linux. Its methods only make reads faster, so they report no errors: a later
+// ReadAt names any.
+type PageCache interface {
+	// Cached reports whether a byte can be read without the disk. In doubt it says so.
+	Cached(off int64) bool
+	// Prefetch returns when the extents are in the page cache. It asks the disk for several extents at once, and for a single one
+	// in the steps of the kernel's read-ahead.
+	Prefetch(extents ...Extent)
+}
+
+// Extent is the bytes of a file from an offset to before another.
+type Extent struct{ From, To int64 }
+
+// Len returns its bytes.
+func (e Extent) Len() int { return int(e.To - e.From) }

@@ -42,6 +42,8 @@ type reading struct {
 	cached    span           // cache of the last read from the journal
 	located   groupstate.Located
 	following runindex.Following
+
+	preloading preloading
 }
 
 // Read implements bookiepb.BookieServer. Any replica serves what it has applied. Otherwise it answers:
@@ -91,8 +93,8 @@ func (r *reading) run(ctx context.Context, answer *readAnswer) error {
 			bulk.Yield()
 		}
 		at, err := r.find(ctx)
-		if err == nil && !r.sendInPlace(at, answer) {
-			err = r.sendFromRecord(at, answer)
+		if err == nil {
+			err = r.send(at, answer)
 		}
 		switch {
 		case !r.served:
@@ -102,6 +104,14 @@ func (r *reading) run(ctx context.Context, answer *readAnswer) error {
 		}
 	}
 	return nil
+}
+
+func (r *reading) send(at runindex.Run, answer *readAnswer) error {
+	r.preload(at)
+	if r.sendInPlace(at, answer) {
+		return nil
+	}
+	return r.sendFromRecord(at, answer)
 }
 
 // sendFromRecord sends a run out of its record, which the journal verifies.

@@ -13,6 +13,10 @@ const (
 	maxInPlace = 128 << 10
 )
 
+func suitsInPlace(at runindex.Run) bool {
+	return at.Length/at.Count >= minInPlace && at.Length <= maxInPlace
+}
+
 // sendInPlace reads a run of large entries straight into the answer, and verifies it there. The command's header proves which
 // entries these are, and their checksums, which the broker made, that they are whole. So the other ledgers in the record cost
 // nothing.
@@ -20,7 +24,7 @@ const (
 // It reports false, and has sent nothing, if the run is not suited or anything is wrong. A read of the record then finds the damage
 // and has it repaired.
 func (r *reading) sendInPlace(at runindex.Run, answer *readAnswer) bool {
-	if _, cached := r.cached.body(at); cached || at.Length/at.Count < minInPlace || at.Length > maxInPlace {
+	if _, cached := r.cached.body(at); cached || !suitsInPlace(at) {
 		return false
 	}
 	if wide, _ := r.readAhead(at); wide > maxInPlace {
