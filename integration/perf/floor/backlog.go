@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+
+	"geminga/integration/perf/disk"
+	"geminga/pkg/storage/vfs"
 )
 
 const (
@@ -16,22 +19,29 @@ const (
 	answerBytes  = 1 << 20
 )
 
-// Backlog returns the CPU seconds that it takes to read so many bytes batch by batch from the page cache, to compute their
-// checksums, and to send them. With relayed it adds a second process's work: to receive them, check them and send them on.
-func Backlog(dir string, bytes float64, relayed bool) (float64, error) {
-	f, err := os.Create(filepath.Join(dir, "floor"))
+// Backlog is a program that reads batch by batch through the page cache, computes the checksums, and sends.
+type Backlog struct {
+	Cold    bool // the page cache must get the bytes from the disk
+	Relayed bool // a second process receives them, checks them and sends them on
+}
+
+// Measure returns the CPU seconds for so many bytes. It writes below dir.
+func (b Backlog) Measure(dir string, bytes float64) (float64, error) {
+	path := filepath.Join(dir, "floor")
+	f, err := vfs.Disk{}.Create(path)
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _, _ = f.Close(), os.Remove(f.Name()) }()
-	block := make([]byte, answerBytes)
-	for range backlogBytes / answerBytes {
-		if _, err := f.Write(block); err != nil {
-			return 0, err
-		}
+	defer func() { _, _ = f.Close(), os.Remove(path) }()
+	write := f.WriteAt
+	if b.Cold {
+		write = f.WriteDirect
 	}
-	first, err := send(f, func(from io.Reader) (float64, error) {
-		if relayed {
+	if err := disk.Fill(write, vfs.Aligned(answerBytes), backlogBytes); err != nil {
+		return 0, err
+	}
+	first, err := send(io.NewSectionReader(f, 0, backlogBytes), func(from io.Reader) (float64, error) {
+		if b.Relayed {
 			return send(from, discard)
 		}
 		return discard(from)
@@ -65,9 +75,6 @@ func send(from io.Reader, receive func(io.Reader) (float64, error)) (float64, er
 	})
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if f, ok := from.(*os.File); ok {
-		from = io.NewSectionReader(f, 0, backlogBytes)
-	}
 	start := threadCPU()
 	err = copyChecked(server, from)
 	sent := threadCPU() - start

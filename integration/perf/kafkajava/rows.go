@@ -21,6 +21,7 @@ type row struct {
 	key, title    string
 	run           func(t turn) (sample, error)
 	reads         bool // a backlog, as fast as it can
+	cold          bool // Geminga gets that backlog from the disk
 	manyTopics    bool // its partitions would burden the other rows, so it comes after their last round
 	shortOfMemory bool // see series.shrinkPageCache; it also comes after the others
 }
@@ -28,7 +29,7 @@ type row struct {
 func rows() []row {
 	return []row{
 		{key: "write", title: "write", run: turn.write},
-		{key: "first", title: "read what was just written, once", reads: true, run: turn.readFirst},
+		{key: "first", title: "read what was just written, once", reads: true, cold: true, run: turn.readFirst},
 		{key: "again", title: "read a backlog again", reads: true, run: backlog{1, passRecords}.read},
 		{key: "groups", title: "five groups read it at once", reads: true, run: backlog{5, passRecords}.read},
 		{key: "steady", title: "2,000/s to one consumer", run: steady{partitions: partitions, rate: 2000, consumers: 1}.run},
@@ -37,7 +38,7 @@ func rows() []row {
 			run: steady{partitions: partitions, rate: 2000, consumers: 1, catchUp: true}.run,
 		},
 		{
-			key: "large", title: "read a backlog that is larger than the page cache", reads: true, shortOfMemory: true,
+			key: "large", title: "read a backlog that is larger than the page cache", reads: true, cold: true, shortOfMemory: true,
 			run: backlog{1, allRecords}.read,
 		},
 		{
@@ -56,6 +57,7 @@ type sample struct {
 	records, seconds, cpu, stolen float64
 	p99                           float64 // milliseconds
 	floor                         float64 // CPU seconds; 0: unknown
+	calls                         float64 // of read(2), write(2) and their kin; 0: unknown
 	events                        host.Events
 }
 
@@ -64,10 +66,13 @@ func (s sample) rate() float64 { return s.records / s.seconds }
 // cost is the CPU seconds for a million records, which is a gigabyte.
 func (s sample) cost() float64 { return s.cpu / s.records * 1e6 }
 
+func (s sample) callsPerMegabyte() float64 { return s.calls / (s.records * recordBytes) * 1e6 }
+
 func (s *sample) add(other sample) {
 	s.records += other.records
 	s.seconds += other.seconds
 	s.cpu += other.cpu
+	s.calls += other.calls
 	s.stolen += other.stolen
 }
 
@@ -105,16 +110,16 @@ func (t turn) measure(command string) (s sample, err error) {
 			stolen: host.Stolen() - stolen,
 		}
 		s.events = t.events().Since(events)
+		s.calls = s.events[host.ReadCalls] + s.events[host.WriteCalls]
 	})
 	return s, err
 }
 
 func (s *server) events() host.Events {
-	if s.count == nil {
-		return nil
-	}
 	events := s.meter.Events()
-	maps.Copy(events, s.count())
+	if s.count != nil {
+		maps.Copy(events, s.count())
+	}
 	return events
 }
 
@@ -196,6 +201,6 @@ func (l steady) run(t turn) (sample, error) {
 		return sample{}, err
 	}
 	s, err := t.measure(command + " " + t.backlog())
-	s.cpu, s.events = 0, nil // most of both belongs to the other reader
+	s.cpu, s.calls, s.events = 0, 0, nil // most of each belongs to the other reader
 	return s, err
 }

@@ -16,8 +16,8 @@ import (
 
 const (
 	warmSeconds, maxWarmRounds = 4, 30
-	// A server is warm when neither its rate nor its CPU time has improved by more than steadyShare in two rounds. A JVM often
-	// pauses for one round, and then goes on improving.
+	// A server is warm when neither its rate nor its CPU time has improved by more than steadyShare in the second half of its
+	// warm-up. A JVM often pauses for several rounds, and then goes on improving.
 	steadyShare = 0.1
 	// A round is run again if the host has stolen more than maxStolen of a core, at most maxRepeats times.
 	maxStolen, maxRepeats = 0.1, 1
@@ -197,16 +197,21 @@ func (s *series) warm(r *result, at *server) error {
 	if r.key == "first" { // it would write a backlog each time, and the other rows warm up what it uses
 		return nil
 	}
-	var earlier []sample
-	for i := range maxWarmRounds {
+	var rounds []sample
+	for range maxWarmRounds {
 		got, err := s.take(r, at, warmSeconds, "warming up")
-		if err != nil || i >= 2 && !got.improvesOn(earlier[i-2]) {
+		rounds = append(rounds, got)
+		if err != nil || isWarm(rounds) {
 			return err
 		}
-		earlier = append(earlier, got)
 	}
 	r.unsteady = append(r.unsteady, at.name+" was not steady after its warm-up")
 	return nil
+}
+
+func isWarm(rounds []sample) bool {
+	last := len(rounds) - 1
+	return last >= 2 && !rounds[last].improvesOn(rounds[min(last-2, last/2)])
 }
 
 func (s sample) improvesOn(earlier sample) bool {
@@ -236,7 +241,7 @@ func (s *series) round(r *result, at *server) (sample, error) {
 func (s *series) floorOf(r *result, got sample) (float64, error) {
 	switch {
 	case r.reads:
-		return floor.Backlog(s.Data, got.records*recordBytes, s.Copies > 1)
+		return floor.Backlog{Cold: r.cold, Relayed: s.Copies > 1}.Measure(s.Data, got.records*recordBytes)
 	case got.events != nil:
 		return floor.Measure(s.Data, got.events, got.seconds)
 	}

@@ -12,8 +12,8 @@ import (
 
 // print writes a line for each row and server. A cell has the median of the rounds, and half their range as a share of that.
 func (s *series) print(w io.Writer) {
-	fmt.Fprintln(w, "| load | server | records/s | p99 in ms | CPU | CPU ÷ Kafka's | CPU ÷ floor |")
-	fmt.Fprintln(w, "|---|---|---|---|---|---|---|")
+	fmt.Fprintln(w, "| load | server | records/s | p99 in ms | CPU | CPU ÷ Kafka's | CPU ÷ floor | reads and writes for a MB |")
+	fmt.Fprintln(w, "|---|---|---|---|---|---|---|---|")
 	var notes []string
 	for _, r := range s.results {
 		kafka := spreadOf(r.rounds[len(r.rounds)-1], sample.cost)
@@ -27,8 +27,9 @@ func (s *series) print(w io.Writer) {
 			if i == len(r.rounds)-1 {
 				overKafka = 0
 			}
-			fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %s |\n", title, s.servers[i].name, cell(spreadOf(rounds, sample.rate)),
-				cell(spreadOf(rounds, func(s sample) float64 { return s.p99 })), cell(cost), ratio(overKafka), ratio(overFloor))
+			fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %s | %s |\n", title, s.servers[i].name, cell(spreadOf(rounds, sample.rate)),
+				cell(spreadOf(rounds, func(s sample) float64 { return s.p99 })), cell(cost), ratio(overKafka), ratio(overFloor),
+				cell(spreadOf(rounds, sample.callsPerMegabyte)))
 		}
 		for _, note := range r.unsteady {
 			notes = append(notes, fmt.Sprintf("* In the row %q, %s.", r.title, note))
