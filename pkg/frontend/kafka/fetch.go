@@ -25,6 +25,9 @@ const (
 	// maxReadAhead bounds what a broker reads for consumers that have not asked for it yet.
 	maxReadAhead = 32 << 20
 	maxFetchWait = 30 * time.Second
+	// A Fetch that has enough for an answer reads no further partition after maxFetchReading. Hundreds of them on a busy disk could
+	// take longer than the client waits.
+	maxFetchReading = 500 * time.Millisecond
 )
 
 // fetched is the result of a Fetch. It is encoded by hand, so that stored batches are not copied.
@@ -37,6 +40,7 @@ type fetched struct {
 	bytes        int
 	failed       bool
 	full         bool // a limit has cut a partition short
+	overdue      bool // see maxFetchReading
 	passed       bool // some offsets have no record for the consumer, which must learn that
 	showsMarkers bool // see conn.showsMarkers
 
@@ -78,9 +82,7 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 	f.takeTurns(&c.readers.catchUp)
 	c.readers.turn++
 	for {
-		for i := range f.partitions { // each is first in turn, so that none starves
-			f.read(ctx, &f.partitions[(i+c.readers.turn)%len(f.partitions)])
-		}
+		f.readAll(ctx, c.readers.turn)
 		if !f.wantsMore() || !f.await(ctx, wait.C) {
 			break
 		}
@@ -227,13 +229,22 @@ func (p *fetchedPartition) isBehind() bool {
 	return p.err == nil && p.bytes >= p.limit/2 && p.bytes > 0 && p.offset < p.end && p.pause == 0 && !p.waitsForStore
 }
 
+// readAll begins with another partition in each turn, so that none starves.
+func (f *fetched) readAll(ctx context.Context, turn int) {
+	began := time.Now()
+	for i := range f.partitions {
+		f.overdue = f.bytes >= max(1, int(f.request.MinBytes)) && time.Since(began)-f.waitedForStore > maxFetchReading
+		f.read(ctx, &f.partitions[(i+turn)%len(f.partitions)])
+	}
+}
+
 // read adds to a partition until it is at its end or at a limit.
 func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 	p.pause, p.waitsForStore = 0, false
 	for p.err == nil {
 		room := min(p.limit-p.bytes-p.passed, min(maxFetch, int(f.request.MaxBytes))-f.bytes)
 		// A batch that does not fit is read in vain, and the next one is probably as large as the last.
-		tight := room <= 0 || room < min(p.reader.lastBatch, p.limit)
+		tight := f.overdue || room <= 0 || room < min(p.reader.lastBatch, p.limit)
 		tail := p.reader.log.Tail()
 		end := tail.Limit(p.committed)
 		full := p.waitsForTurn || tight && (f.bytes > 0 || p.passed > 0) && p.offset < end

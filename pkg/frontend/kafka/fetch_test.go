@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/messaging/ratelimit"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
@@ -45,6 +47,33 @@ func TestFetchKeepsItsLimitsAndStarvesNoPartition(t *testing.T) {
 	slices.Sort(got)
 	if fmt.Sprint(got) != "[0=a 0=b 0=c]" {
 		t.Errorf("fetched %v", got)
+	}
+}
+
+func TestFetchFromSlowBookiesAnswersWithWhatItHas(t *testing.T) {
+	topics := []string{"a", "b"}
+	r := start(t)
+	c := r.dialWith(topics...)
+	for _, topic := range topics {
+		produce(c, topic, batchOf(topic))
+		brokertest.Steps(t, r.Unload(t.Context(), "persistent://public/default/"+topic+"-partition-0"), nil)
+		listOffset(c, topic, -2)
+	}
+	for group := range ledger.GroupID(3) {
+		r.bookies.Delay(group+1, 501*time.Millisecond)
+		defer r.bookies.Delay(group+1, 0)
+	}
+	var got []string
+	for _, minBytes := range []int32{0, 1, 1000} {
+		get, answer := fetchRequest(0, topics...), ""
+		get.MinBytes = minBytes
+		for _, topic := range kafkatest.Call[*kmsg.FetchResponse](c, get).Topics {
+			answer += listed(t, topic.Partitions[0].RecordBatches)
+		}
+		got = append(got, answer)
+	}
+	if want := []string{" 0=b", " 0=a", " 0=a 0=b"}; !slices.Equal(got, want) {
+		t.Errorf("fetched %q, want %q", got, want)
 	}
 }
 
