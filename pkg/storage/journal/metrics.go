@@ -46,7 +46,7 @@ func newMetrics(p metric.MeterProvider) (*metrics, error) {
 		metric.WithExplicitBucketBoundaries(.00005, .0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, 1, 5, 10))
 	failed = cmp.Or(failed, err)
 	readWait, err := m.Float64Counter("geminga.journal.read.wait", metric.WithUnit("s"),
-		metric.WithDescription("Time for which reads of backlogs have waited, so that the disk stays free for appends"))
+		metric.WithDescription("Sum of the times that reads of backlogs have waited for the disk, which appends get first"))
 	failed = cmp.Or(failed, err)
 	all := &metrics{
 		bytes:    total("geminga.journal.written", "By", "Bytes written, headers and padding included"),

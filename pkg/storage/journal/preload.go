@@ -103,6 +103,7 @@ func (l *extentList) add(e vfs.Extent) bool {
 	if l.bytes > 0 && bytes > max(l.bytes, readgate.Step) || len(kept) == maxExtents {
 		return false
 	}
-	l.extents, l.bytes = append(kept, e), bytes
+	l.extents = append(l.extents[:len(kept)], e)
+	l.bytes = bytes
 	return true
 }
