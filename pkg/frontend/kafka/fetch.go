@@ -242,9 +242,9 @@ func (f *fetched) readAll(ctx context.Context, turn int) {
 func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 	p.pause, p.waitsForStore = 0, false
 	for p.err == nil {
-		room := min(p.limit-p.bytes-p.passed, min(maxFetch, int(f.request.MaxBytes))-f.bytes)
+		room := f.roomFor(p)
 		// A batch that does not fit is read in vain, and the next one is probably as large as the last.
-		tight := f.overdue || room <= 0 || room < min(p.reader.lastBatch, p.limit)
+		tight := room <= 0 || room < min(p.reader.lastBatch, p.limit)
 		tail := p.reader.log.Tail()
 		end := tail.Limit(p.committed)
 		full := p.waitsForTurn || tight && (f.bytes > 0 || p.passed > 0) && p.offset < end
@@ -263,6 +263,13 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 		}
 	}
 	f.failed = f.failed || p.err != nil
+}
+
+func (f *fetched) roomFor(p *fetchedPartition) (bytes int) {
+	if f.overdue {
+		return 0
+	}
+	return min(p.limit-p.bytes-p.passed, min(maxFetch, int(f.request.MaxBytes))-f.bytes)
 }
 
 // mustWait reports that the partition has nothing at the offset yet, and that the offset is valid.
