@@ -20,6 +20,9 @@ func TestPrefetchFillsThePageCacheUpToTheEndOfTheFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		cache := f.(PageCache)
+		if cache.Cached(100 * size) {
+			t.Fatal("a byte far beyond the end of the file counts as cached")
+		}
 		if cache.Cached(extents[0].From) {
 			t.Skip("this file system caches direct writes")
 		}
