@@ -82,7 +82,7 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 	f.takeTurns(&c.readers.catchUp)
 	c.readers.turn++
 	for {
-		f.readAll(ctx, c.readers.turn)
+		f.readAll(ctx, c.readers.turn, cmp.Or(c.front.own.MaxFetchReading, maxFetchReading))
 		if !f.wantsMore() || !f.await(ctx, wait.C) {
 			break
 		}
@@ -230,10 +230,10 @@ func (p *fetchedPartition) isBehind() bool {
 }
 
 // readAll begins with another partition in each turn, so that none starves.
-func (f *fetched) readAll(ctx context.Context, turn int) {
+func (f *fetched) readAll(ctx context.Context, turn int, patience time.Duration) {
 	began := time.Now()
 	for i := range f.partitions {
-		f.overdue = f.bytes >= max(1, int(f.request.MinBytes)) && time.Since(began)-f.waitedForStore > maxFetchReading
+		f.overdue = f.bytes >= max(1, int(f.request.MinBytes)) && time.Since(began)-f.waitedForStore > patience
 		f.read(ctx, &f.partitions[(i+turn)%len(f.partitions)])
 	}
 }

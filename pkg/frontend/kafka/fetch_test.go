@@ -52,7 +52,7 @@ func TestFetchKeepsItsLimitsAndStarvesNoPartition(t *testing.T) {
 
 func TestFetchFromSlowBookiesAnswersWithWhatItHas(t *testing.T) {
 	topics := []string{"a", "b"}
-	r := start(t)
+	r := startReadingFor(t, 0)
 	c := r.dialWith(topics...)
 	for _, topic := range topics {
 		produce(c, topic, batchOf(topic))

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"testing"
+	"time"
 
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/admin"
@@ -34,7 +35,12 @@ type rig struct {
 }
 
 func start(t testing.TB, change ...func(*brokertest.Options)) *rig {
+	return startReadingFor(t, time.Hour, change...)
+}
+
+func startReadingFor(t testing.TB, maxFetchReading time.Duration, change ...func(*brokertest.Options)) *rig {
 	r := &rig{t: t, kafka: kafka.New(kafka.Options{
+		MaxFetchReading: maxFetchReading,
 		Listeners: []kafka.Listener{
 			{Name: "PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0"},
 			{Name: "SASL_PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0", SASL: true},

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"crypto/tls"
+	"time"
 
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/kafka/group"
@@ -21,6 +22,8 @@ type Options struct {
 	ClusterID func(context.Context) string
 	// ReplicationFactor is shown for the topics that were given none.
 	ReplicationFactor int
+	// MaxFetchReading replaces maxFetchReading unless it is 0, so that tests do not depend on the speed of their machine.
+	MaxFetchReading time.Duration
 	// Topics returns what deletes and grows topics for this broker.
 	Topics func(*broker.Core) TopicAdmin
 }
