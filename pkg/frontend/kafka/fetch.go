@@ -25,7 +25,7 @@ const (
 	// maxReadAhead bounds what a broker reads for consumers that have not asked for it yet.
 	maxReadAhead = 32 << 20
 	maxFetchWait = 30 * time.Second
-	// A Fetch that has enough for an answer reads no further partition after maxFetchReading. Hundreds of them on a busy disk could
+	// A Fetch that has enough for an answer reads no further backlog after maxFetchReading. Hundreds of them on a busy disk could
 	// take longer than the client waits.
 	maxFetchReading = 500 * time.Millisecond
 )
@@ -212,6 +212,7 @@ func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) err
 		r.loaded.Topic.Fetchers().SetWaitsForStore(c, p.bytes == 0 && (p.waitsForStore || errors.Is(p.err, ledger.ErrUnreadable)))
 	}
 	r.reached.offset = p.offset
+	r.atEnd = p.err == nil && p.offset >= (offsetlog.Tail{Stable: p.stable, End: p.end}).Limit(p.committed)
 	if !p.waitsForTurn { // an object store is fast only if all partitions read at once
 		c.readers.catchUp.Served(&r.catchUp, p.bytes, p.isBehind() && !r.log.UsesStore())
 	}
@@ -266,7 +267,7 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 }
 
 func (f *fetched) roomFor(p *fetchedPartition) (bytes int) {
-	if f.overdue {
+	if f.overdue && (!p.reader.atEnd || p.offset < p.reader.reached.offset) {
 		return 0
 	}
 	return min(p.limit-p.bytes-p.passed, min(maxFetch, int(f.request.MaxBytes))-f.bytes)

@@ -77,6 +77,26 @@ func TestFetchFromSlowBookiesAnswersWithWhatItHas(t *testing.T) {
 	}
 }
 
+func TestAnOverdueFetchHoldsNoNewRecordBack(t *testing.T) {
+	topics := []string{"tail", "a", "b"}
+	c := startReadingFor(t, time.Nanosecond).dialWith(topics...)
+	produce(c, "a", batchOf("old"))
+	produce(c, "b", batchOf("old"))
+	fetch(c, "tail", 0)
+	for offset := range int64(2 * len(topics)) {
+		produce(c, "tail", batchOf("new"))
+		get := fetchRequest(0, topics...)
+		get.Topics[0].Partitions[0].FetchOffset = offset
+		got := kafkatest.Call[*kmsg.FetchResponse](c, get).Topics
+		if tail := listed(t, got[0].Partitions[0].RecordBatches); tail != fmt.Sprintf(" %d=new", offset) {
+			t.Errorf("at %d, the tail has %q", offset, tail)
+		}
+		if len(got[1].Partitions[0].RecordBatches) > 0 && len(got[2].Partitions[0].RecordBatches) > 0 {
+			t.Errorf("at %d, both backlogs were read", offset)
+		}
+	}
+}
+
 func TestOffsetsOfAPartition(t *testing.T) {
 	c := start(t).dialWith("t")
 	produce(c, "t", batchOf("a", "b", "c"))

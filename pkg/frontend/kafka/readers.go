@@ -22,7 +22,8 @@ type partitionReader struct {
 	next      offsetlog.Position
 	ahead     *offsetlog.Ahead
 	catchUp   catchup.Partition
-	lastBatch int // the size of the last batch that it has read
+	lastBatch int  // the size of the last batch that it has read
+	atEnd     bool // its last Fetch has left nothing to read
 	reached   *reached
 	marker    *schemabridge.Marker
 	checked   authz.Need // the last that the client was found to meet
