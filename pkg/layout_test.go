@@ -26,7 +26,7 @@ type rules struct {
 
 var layout = map[string]rules{
 	"broker": {
-		"access archive auth authz backup balancer catalog entrycache entryformat eventloop gate groupoffsets ingress " +
+		"access archive auth authz backlogcache backup balancer catalog entrycache entryformat eventloop gate groupoffsets ingress " +
 			"ledger ledgerlist lifecycle managedledger metadata metastore naming ownership packages peerclients policy " +
 			"refusal replicator scalable schema serving sharedlog stats sweep tiering topic tracing transactions txn " +
 			"versionedkey", true, true,
@@ -67,14 +67,14 @@ var layout = map[string]rules{
 			"protocol pulsarpb refusal replication schema schemabridge schemaid series serving subscription topic topicstats", true, true,
 	},
 	"broker/serving": {
-		"archive auth authz catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch kafkaimport " +
-			"kafkareaders ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload offsetlog " +
+		"archive auth authz backlogcache catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch " +
+			"kafkaimport kafkareaders ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload offsetlog " +
 			"ownership policy pulsarpb ratelimit refusal replication schema series sharedlog sharepartition subscription " +
 			"tiering topic topicstats txn txnbuffer", true, true,
 	},
 	"broker/stats": {
-		"auth balance balancer entrycache executor ingress kafkareaders managedledger metadata naming ownership schema " +
-			"series serving sweep topic topicstats versionedkey", false, true,
+		"auth backlogcache balance balancer entrycache executor ingress kafkareaders managedledger metadata naming ownership " +
+			"schema series serving sweep topic topicstats versionedkey", false, true,
 	},
 	"broker/sweep": {"catalog jobs kafkareaders lifecycle metadata metastore naming ownership serving topic", true, true},
 	"broker/statelog": {
@@ -178,15 +178,16 @@ var layout = map[string]rules{
 	"messaging/kafkabatch":  {"entryformat protoscan pulsarpb schemaid", false, false},
 	"messaging/kafkaimport": {"kafkabatch", false, false},
 	"messaging/managedledger": {
-		"cursor entrycache executor invariant ledger ledgerlist logerror metadata series sharedlog versionedkey", false, true,
+		"backlogcache cursor entrycache executor invariant ledger ledgerlist logerror metadata series sharedlog versionedkey", false, true,
 	},
 	"messaging/managedledger/cursor": {
 		"entrycache executor invariant ledger ledgerlist logerror metadata naming sharedlog versionedkey", false, false,
 	},
+	"messaging/managedledger/backlogcache": {"entrycache invariant ledger sharedbuf sparemem", false, true},
 	"messaging/managedledger/entrycache":   {"executor ledger logerror", false, true},
 	"messaging/managedledger/ledgerlist":   {"ledger logerror metadata recordcodec", false, false},
 	"messaging/managedledger/logerror":     {"ledger", false, false},
-	"messaging/managedledger/sharedlog":    {"entrycache executor ledger ledgerlist logerror series tracing", false, true},
+	"messaging/managedledger/sharedlog":    {"backlogcache entrycache executor ledger ledgerlist logerror series tracing", false, true},
 	"messaging/managedledger/versionedkey": {"executor ledger logerror metadata", false, false},
 	"messaging/naming":                     {"", false, false},
 	"messaging/conversions":                {"kafkabatch ledger", false, true},
@@ -323,6 +324,7 @@ var layout = map[string]rules{
 	"sys/protoscan":   {"", false, false},
 	"sys/selfreport":  {"", false, false},
 	"sys/sharedbuf":   {"invariant", false, true},
+	"sys/sparemem":    {"", false, false},
 	"sys/rawconn":     {"", false, true},
 	"sys/textfile":    {"", false, false},
 	"sys/recordcodec": {"", false, false},

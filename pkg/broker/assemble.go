@@ -179,7 +179,8 @@ func (s *Server) servingOptions() serving.Options {
 	}
 	return serving.Options{
 		ClusterName: o.ClusterName, Loops: o.Loops, ExecutorThreads: o.ExecutorThreads, DynamicOptions: o.ofTopics(),
-		Compaction: o.Compaction, Ledger: o.Ledger, Cache: o.Cache, Bookies: s.Bookies, Logger: s.log, MeterProvider: o.MeterProvider,
+		Compaction: o.Compaction, Ledger: o.Ledger, Cache: o.Cache, BacklogCache: o.BacklogCache,
+		Bookies: s.Bookies, Logger: s.log, MeterProvider: o.MeterProvider,
 		Stores: s.Stores, Paused: s.gate.Paused,
 		MaxMessageSize: o.MaxMessageSize,
 

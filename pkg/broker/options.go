@@ -31,6 +31,7 @@ import (
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/backlogcache"
 	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/messaging/managedledger/versionedkey"
@@ -110,9 +111,10 @@ type Options struct {
 	Tiering      tiering.Options
 	Backup       backup.Options
 
-	Topic  topic.Options
-	Ledger managedledger.Options
-	Cache  entrycache.Options
+	Topic        topic.Options
+	Ledger       managedledger.Options
+	Cache        entrycache.Options
+	BacklogCache backlogcache.Options
 
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider

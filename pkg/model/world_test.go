@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/frontend/kafka"
 	"geminga/pkg/messaging/layout"
+	"geminga/pkg/messaging/managedledger/backlogcache"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/offload"
 	"geminga/pkg/testkit/bookietest"
@@ -67,6 +68,8 @@ type world struct {
 	objects    storetest.Store
 	offloading offload.Defaults
 
+	backlogCache bool
+
 	typed bool
 	marks [2][]byte // of avroVersions
 
@@ -80,6 +83,7 @@ type world struct {
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now(), typed: seed%2 == 1}
+	w.backlogCache = seed%3 == 1
 	t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // until what a crash has left waiting gives up
 	w.newBookies()
 	w.chooseOffloading()
@@ -130,6 +134,10 @@ func (w *world) start(listener bool) {
 		o.Bookies, o.Store, o.Watch, o.LastEntry = w.client, w.client, w.client.Watch, w.client.LastEntry
 		o.Tiering, o.Backup.Retention, o.Backup.CollectInterval = w.tiering(), day, 2*time.Hour
 		o.Standalone, o.Transactions.Enabled, o.Cache.CopyEntries = true, true, true
+		if w.backlogCache {
+			o.Cache.Bytes = 1 // or it would have most entries first
+			o.BacklogCache = backlogcache.Options{Bytes: 16 << 20, MeanRun: 1, Available: func() int64 { return 1 << 30 }}
+		}
 		o.Schemas.Registry.Enabled, o.Schemas.Registry.Namespace = w.typed, namespace
 		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime, o.Ledger.RetentionCheckInterval = 3, time.Nanosecond, check
 		o.Rules.DeleteInactive, o.Rules.InactiveCheck, o.Rules.SweepInterval = true, check, check

@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/admin/functions"
 	"geminga/pkg/frontend/pulsar"
+	"geminga/pkg/messaging/managedledger/backlogcache"
 	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
@@ -55,6 +56,7 @@ type Config struct {
 	maxEntries, maxSizeMB          int
 	retentionMinutes, retentionMB  int
 	cursorEntries, cacheMB         int
+	backlogCacheMB                 int
 	cacheCopy                      bool
 	journalDir                     string // this and the next four: of the embedded bookies
 	journalMB                      int
@@ -298,6 +300,7 @@ func (c *Config) BrokerOptions() broker.Options {
 	}
 	o.Ledger.CursorMaxEntriesPerLedger = int64(c.cursorEntries)
 	o.Cache = entrycache.Options{Bytes: int64(c.cacheMB) << 20, CopyEntries: c.cacheCopy}
+	o.BacklogCache = backlogcache.Options{Bytes: int64(c.backlogCacheMB) << 20}
 	c.policies.fill(&o.Policies, &o.Topic)
 	c.backlog.fill(&o.Policies, &o.Topic)
 	o.Settings = startupSettings{c.loaded}

@@ -15,6 +15,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/tiering"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/backlogcache"
 	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/messaging/naming"
@@ -35,9 +36,10 @@ type Options struct {
 	ExecutorThreads int
 	MaxMessageSize  int
 	DynamicOptions
-	Compaction CompactionOptions
-	Ledger     managedledger.Options
-	Cache      entrycache.Options
+	Compaction   CompactionOptions
+	Ledger       managedledger.Options
+	Cache        entrycache.Options
+	BacklogCache backlogcache.Options
 
 	Bookies       sharedlog.Bookies
 	Stores        *tiering.Stores // nil: there are none
@@ -100,6 +102,10 @@ func New(
 		Metrics:       topics,
 	}
 	ts.TopicEnv.Ledger.Archive, ts.TopicEnv.Ledger.Paused = o.Stores.Reader(), o.Paused
+	ts.TopicEnv.Ledger.Backlog, err = backlogcache.New(o.BacklogCache)
+	if err != nil {
+		o.Logger.Info("backlogs are not cached in free memory", "reason", err)
+	}
 	ts.Reconfigure(o.DynamicOptions)
 	caller := &topicCaller{owners.Lookups, records, ts}
 	ts.Admin = &Topics{caller, records, owners.Lookups, ts}
@@ -124,6 +130,7 @@ func (ts *Registry) Maintain() {
 	var all sync.WaitGroup
 	for _, job := range []func(context.Context){
 		ts.deleteInactiveTopics, ts.compactWhenDue, ts.offloadWhenDue, ts.deleteLeftovers, ts.closeIdleTopics,
+		ts.TopicEnv.Ledger.Backlog.Maintain,
 	} {
 		all.Go(func() { job(ts.life.Context) })
 	}
@@ -134,6 +141,7 @@ func (ts *Registry) Maintain() {
 func (ts *Registry) StopExecutors() {
 	ts.TopicPool.Close()
 	ts.TopicEnv.Subscriptions.Close()
+	ts.TopicEnv.Ledger.Backlog.Close()
 }
 
 // OptionsAsPolicies shows administrators the options that apply where no policy is set.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/messaging/managedledger/backlogcache"
 	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/series"
@@ -50,6 +51,7 @@ type snapshot struct {
 	subs       []subscriptionRow
 	stale      int
 	cache      entrycache.Stats
+	backlog    backlogcache.Stats
 }
 
 type topicRow struct {
@@ -110,6 +112,7 @@ func (st *Stats) withSnapshot(use func(*snapshot)) {
 	loaded := st.Topics.AllServing()
 	st.refreshStats(loaded)
 	r := &snapshot{Stats: st, topicStats: make([]topicRow, len(loaded)), cache: st.Topics.TopicEnv.Ledger.Cache.Stats()}
+	r.backlog = st.Topics.TopicEnv.Ledger.Backlog.Stats()
 	for i, lt := range loaded {
 		last := st.last[lt]
 		if last.asked.Load() {

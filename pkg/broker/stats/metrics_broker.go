@@ -11,7 +11,7 @@ import (
 // brokerTables are the metrics of the broker as a whole.
 func (tb *tableBuilder) brokerTables() []table {
 	columns := slices.Concat(connectionColumns(), throttleColumns(), loadColumns(), sweepColumns(), balancerColumns(),
-		messageColumns(), cacheColumns(), totalColumns(&tb.opts.Metrics))
+		messageColumns(), cacheColumns(), backlogCacheColumns(), totalColumns(&tb.opts.Metrics))
 	return []table{newTable(tb, (*snapshot).brokerRows, labelling[snapshot]{}, columns...)}
 }
 
@@ -120,6 +120,21 @@ func messageColumns() []series.Column[snapshot] {
 		series.Counter("pulsar.broker.managed_ledger.cursor.persist.batch_deleted_indexes.truncated", "{truncation}",
 			"Times a cursor had more partly acknowledged batches than are kept.",
 			func(r *snapshot) int64 { return r.Topics.TopicEnv.Ledger.Metrics.BatchesTruncated.Load() }),
+	}
+}
+
+func backlogCacheColumns() []series.Column[snapshot] {
+	return []series.Column[snapshot]{
+		series.UpDown("geminga.broker.backlog_cache.usage", "By",
+			"Size of the backlog cache. It includes what the kernel has taken back and no reader has missed yet.",
+			func(r *snapshot) int64 { return r.backlog.Bytes }),
+		series.UpDown("geminga.broker.backlog_cache.limit", "By", "Size up to which the backlog cache may grow now; 0: there is none.",
+			func(r *snapshot) int64 { return r.backlog.MaxBytes }),
+		series.Counter("geminga.broker.backlog_cache.io", "By",
+			"Bytes that were stored in the backlog cache, read from it (hit), or found to be reclaimed by the kernel.",
+			func(r *snapshot) int64 { return r.backlog.StoredBytes }).With("operation", "stored"),
+		series.Also("hit", func(r *snapshot) int64 { return r.backlog.HitBytes }),
+		series.Also("reclaimed", func(r *snapshot) int64 { return r.backlog.ReclaimedBytes }),
 	}
 }
 

@@ -187,6 +187,9 @@ func (a *appender) complete(last ledger.EntryID) {
 	}
 	if entries := len(a.batch); entries > 0 {
 		a.cacheBatch(first)
+		if a.list.info.OffsetsInUse() { // Kafka's consumers come and go without a cursor, so nothing says who will read these
+			a.shared.Backlog.Written(ledger.Position{Ledger: w.ref.ID, Entry: first}, a.batch)
+		}
 		clear(a.batch)
 		a.batch = a.batch[:0]
 		w.confirmedSize.Add(size)

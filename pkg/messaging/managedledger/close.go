@@ -57,6 +57,7 @@ func (m *ManagedLedger) end(s state) {
 	executor.StopTimer(&m.times.timer)
 	executor.StopTimer(&m.list.timer)
 	m.appender.stop()
+	m.shared.Backlog.Close()
 }
 
 // SetSummary gives Close a JSON value to store with the list. It is there only until the log is opened again, so whoever finds

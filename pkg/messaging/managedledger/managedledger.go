@@ -72,6 +72,7 @@ func newManagedLedger(env Env, opts Options, log *slog.Logger, stored storedLog)
 	m := &ManagedLedger{env: env, opts: opts, key: key.Name, log: log}
 	m.shared = sharedlog.Log{Bookies: env.Bookies, EntryCache: env.Cache, Executor: env.Executor, Counters: &env.Metrics.Counters}
 	m.shared.Archive, m.shared.RestoredThrough = env.Archive, info.RestoredThrough()
+	m.shared.Backlog = env.Backlog.NewLog()
 	m.shared.LastView.Store(math.MinInt64)
 	m.shared.Compacted.Store(info.Compacted)
 	m.cursors = cursor.NewSet(m.cursorEnv(), stored.cursors)

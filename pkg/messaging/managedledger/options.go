@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/backlogcache"
 	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/managedledger/sharedlog"
@@ -19,9 +20,10 @@ type Env struct {
 	Bookies  sharedlog.Bookies
 	Archive  sharedlog.Archive // nil: the broker has no object store
 	Store    versionedkey.Store
-	Executor *executor.Executor // the topic's
-	Cache    *entrycache.Cache  // nil: nothing is cached
-	Epoch    ledger.Epoch       // of the ownership
+	Executor *executor.Executor  // the topic's
+	Cache    *entrycache.Cache   // nil: nothing is cached
+	Backlog  *backlogcache.Cache // nil: none
+	Epoch    ledger.Epoch        // of the ownership
 	Listener Listener
 	// Paused reports that a backup is making its cut, during which nothing is trimmed. It may be nil. Any goroutine.
 	Paused func() bool

@@ -92,6 +92,7 @@ func (t *trimmer) trimBefore(read ledger.Position) {
 		}
 	}, func() {
 		t.shared.View.Store(t.shared.View.Load().Without(unneeded))
+		t.shared.Backlog.Drop(unneeded)
 		t.env.Metrics.trimmed(len(unneeded))
 		t.log.Info("ledgers trimmed", "ledgers", len(unneeded), "first", t.shared.Snapshot().First())
 		t.list.deleteLedgers()

@@ -152,7 +152,7 @@ func (v *View) Fetch(i int64, max ledger.Limits, done func([]ledger.Entry, error
 		return
 	}
 	if v.InLog(i) {
-		v.shared.Fetch(v.log, v.span(i, max), done)
+		v.shared.FetchAndKeep(v.log, v.span(i, max), done)
 		return
 	}
 	max.Entries = int(min(int64(max.Entries), v.kept-i))

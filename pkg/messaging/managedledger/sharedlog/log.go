@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"geminga/pkg/messaging/managedledger/backlogcache"
 	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/observe/tracing"
@@ -16,6 +17,7 @@ import (
 type Log struct {
 	Bookies    Bookies
 	EntryCache *entrycache.Cache  // nil: nothing is cached
+	Backlog    *backlogcache.Log  // nil: none
 	Executor   *executor.Executor // the topic's
 	Counters   *Counters
 	Archive    Archive // nil: the broker has no object store
@@ -42,12 +44,14 @@ func (l *Log) ChangeClosed(id ledger.ID, change func(*Segment)) {
 	}
 }
 
-// Lookup appends the start of a span, as far as the cache has it.
+// Lookup appends the start of a span, as far as the entry cache has it, or else the backlog cache.
 func (l *Log) Lookup(out []ledger.Entry, want entrycache.Span) []ledger.Entry {
-	if l.EntryCache == nil || want.Ledger <= l.RestoredThrough {
-		return out
+	if l.EntryCache != nil && want.Ledger > l.RestoredThrough {
+		if more := l.EntryCache.Lookup(out, want); len(more) > len(out) {
+			return more
+		}
 	}
-	return l.EntryCache.Lookup(out, want)
+	return l.Backlog.Lookup(out, want)
 }
 
 // LookupAt appends the entries at the first positions, as far as the cache has them.
@@ -81,6 +85,16 @@ func (l *Log) Fetch(s Snapshot, want entrycache.Span, done func([]ledger.Entry, 
 	l.Read(s, want, func(entries []ledger.Entry, err error) {
 		l.countFetched(entries)
 		done(entries, want.Verify(entries, err))
+	})
+}
+
+// FetchAndKeep is Fetch for entries that are likely to be read again. The Archive has a cache of its own.
+func (l *Log) FetchAndKeep(s Snapshot, want entrycache.Span, done func([]ledger.Entry, error)) {
+	l.Fetch(s, want, func(entries []ledger.Entry, err error) {
+		if err == nil && !s.StoreOnly(entries[0].Position) {
+			l.Backlog.Fetched(entries)
+		}
+		done(entries, err)
 	})
 }
 

@@ -1,0 +1,161 @@
+package backlogcache
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"time"
+
+	"geminga/pkg/sys/sparemem"
+)
+
+const (
+	// staleAfter is how long an unused block is safe from replays, and how long an empty one waits to be filled again.
+	staleAfter    = time.Minute
+	sweepInterval = 5 * time.Second
+	// mostPinned is how many blocks readers may keep from the kernel, if that is no more than an eighth of the cache.
+	mostPinned = 128
+)
+
+// Options are the settings of a Cache.
+type Options struct {
+	// Bytes is the largest size. The cache also stays within half of the available memory. With 0 there is no cache.
+	Bytes int64
+	// MeanRun is how many bytes must be stored at a time, on average. It keeps the index, which the kernel cannot take, at about
+	// a hundredth of the cache. The default is 4 KiB.
+	MeanRun int
+	// Available replaces sparemem.Available.
+	Available func() int64
+}
+
+// Stats is the state of a Cache, and its counts since the start.
+type Stats struct {
+	Bytes, MaxBytes int64
+	StoredBytes     int64
+	HitBytes        int64
+	ReclaimedBytes  int64 // blocks in which a reader found that the kernel had taken a page
+}
+
+// Cache is the backlog cache of a broker. A nil Cache stores nothing.
+type Cache struct {
+	opts Options
+
+	mu        sync.Mutex
+	pool      *sparemem.Pool
+	closed    bool
+	blocks    []*block
+	open      *block    // is being filled; it has a reference
+	used      list.List // the blocks that have entries, the least recently used first
+	idle      list.List // the blocks that have no reference and are not lent yet, the oldest first
+	empty     []*block  // they are lent; the oldest first
+	discarded []*block
+	limit     int // of blocks that are not empty or discarded
+	pinned    int // blocks that have references
+	logs      map[uint64]*Log
+	lastLog   uint64
+	stats     Stats
+}
+
+// New returns nil if the options ask for no cache, and also an error if this machine cannot have one.
+func New(o Options) (*Cache, error) {
+	if o.Bytes < sparemem.BlockSize {
+		return nil, nil
+	}
+	pool, err := sparemem.NewPool()
+	if err != nil {
+		return nil, err
+	}
+	if o.MeanRun == 0 {
+		o.MeanRun = 4 << 10
+	}
+	if o.Available == nil {
+		o.Available = sparemem.Available
+	}
+	c := &Cache{opts: o, pool: pool, logs: map[uint64]*Log{}}
+	c.sweep()
+	return c, nil
+}
+
+// Maintain follows the available memory, and gives up what is not needed, until ctx ends.
+func (c *Cache) Maintain(ctx context.Context) {
+	if c == nil {
+		return
+	}
+	ticker := time.NewTicker(sweepInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			c.sweep()
+		}
+	}
+}
+
+func (c *Cache) sweep() {
+	limit := int(min(c.opts.Bytes, c.opts.Available()/2) / sparemem.BlockSize)
+	for c.sweepOne(limit) {
+	}
+}
+
+// sweepOne makes one system call at most, so that readers and writers do not wait long. It reports whether it did anything.
+func (c *Cache) sweepOne(limit int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.limit = limit
+	switch {
+	case c.closed:
+		return false
+	case c.idle.Len() > 0 && time.Since(first(&c.idle).usedAt) >= sweepInterval:
+		c.lend(first(&c.idle))
+	case len(c.empty) > 0 && (time.Since(c.empty[0].usedAt) >= staleAfter || c.filled()+len(c.empty) > limit):
+		c.empty[0].memory.Discard()
+		c.discarded = append(c.discarded, c.empty[0])
+		c.empty = c.empty[1:]
+	case c.used.Len() > limit:
+		c.evict(first(&c.used))
+	case c.open != nil && time.Since(c.open.usedAt) >= staleAfter:
+		c.closeOpen()
+	default:
+		return false
+	}
+	return true
+}
+
+// filled counts the blocks that have entries or references.
+func (c *Cache) filled() int { return len(c.blocks) - len(c.empty) - len(c.discarded) }
+
+// Stats returns the current state.
+func (c *Cache) Stats() Stats {
+	if c == nil {
+		return Stats{}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.stats
+	s.Bytes = int64(c.used.Len()) * sparemem.BlockSize
+	s.MaxBytes = int64(c.limit) * sparemem.BlockSize
+	return s
+}
+
+// Close ends the cache. Its memory goes when the last entry has been released.
+func (c *Cache) Close() {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	for _, l := range c.logs {
+		l.pages = nil
+	}
+	c.closeOpen()
+	c.unmapIfDone()
+}
+
+func (c *Cache) unmapIfDone() {
+	if c.pinned == 0 {
+		c.pool.Close()
+	}
+}
