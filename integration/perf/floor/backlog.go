@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 
 	"geminga/integration/perf/disk"
@@ -19,9 +20,25 @@ const (
 	answerBytes  = 1 << 20
 )
 
-// Backlog is a program that reads batch by batch through the page cache, computes the checksums, and sends.
+// FromMemory returns the CPU seconds of a program that sends so many bytes from its own memory.
+func FromMemory(bytes float64) (float64, error) {
+	backlog := make([]byte, backlogBytes)
+	for i := 0; i < len(backlog); i += os.Getpagesize() {
+		backlog[i] = 1 // untouched pages would all be the same one
+	}
+	cpu, err := send(func(to io.Writer) error {
+		for answer := range slices.Chunk(backlog, answerBytes) {
+			if _, err := to.Write(answer); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, discard)
+	return cpu * bytes / backlogBytes, err
+}
+
+// Backlog is a program that reads from the disk, batch by batch through the page cache, computes the checksums, and sends.
 type Backlog struct {
-	Cold    bool // the page cache must get the bytes from the disk
 	Relayed bool // a second process receives them, checks them and sends them on
 }
 
@@ -33,16 +50,12 @@ func (b Backlog) Measure(dir string, bytes float64) (float64, error) {
 		return 0, err
 	}
 	defer func() { _, _ = f.Close(), os.Remove(path) }()
-	write := f.WriteAt
-	if b.Cold {
-		write = f.WriteDirect
-	}
-	if err := disk.Fill(write, vfs.Aligned(answerBytes), backlogBytes); err != nil {
+	if err := disk.Fill(f.WriteDirect, vfs.Aligned(answerBytes), backlogBytes); err != nil {
 		return 0, err
 	}
-	first, err := send(io.NewSectionReader(f, 0, backlogBytes), func(from io.Reader) (float64, error) {
+	first, err := send(checked(io.NewSectionReader(f, 0, backlogBytes)), func(from io.Reader) (float64, error) {
 		if b.Relayed {
-			return send(from, discard)
+			return send(checked(from), discard)
 		}
 		return discard(from)
 	})
@@ -60,8 +73,8 @@ func discard(from io.Reader) (float64, error) {
 	}
 }
 
-// send copies a backlog to a receiver, and returns its own CPU seconds with those that the receiver reports.
-func send(from io.Reader, receive func(io.Reader) (float64, error)) (float64, error) {
+// send writes to a receiver, and returns its own CPU seconds with those that the receiver reports.
+func send(write func(io.Writer) error, receive func(io.Reader) (float64, error)) (float64, error) {
 	server, client, err := connect()
 	if err != nil {
 		return 0, err
@@ -76,11 +89,15 @@ func send(from io.Reader, receive func(io.Reader) (float64, error)) (float64, er
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	start := threadCPU()
-	err = copyChecked(server, from)
+	err = write(server)
 	sent := threadCPU() - start
 	server.Close()
 	receiver.Wait()
 	return sent + received, errors.Join(err, receiveErr)
+}
+
+func checked(from io.Reader) func(io.Writer) error {
+	return func(to io.Writer) error { return copyChecked(to, from) }
 }
 
 func copyChecked(to io.Writer, from io.Reader) error {

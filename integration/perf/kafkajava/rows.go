@@ -21,7 +21,6 @@ type row struct {
 	key, title    string
 	run           func(t turn) (sample, error)
 	reads         bool // a backlog, as fast as it can
-	cold          bool // Geminga gets that backlog from the disk
 	manyTopics    bool // its partitions would burden the other rows, so it comes after their last round
 	shortOfMemory bool // see series.shrinkPageCache; it also comes after the others
 }
@@ -29,7 +28,7 @@ type row struct {
 func rows() []row {
 	return []row{
 		{key: "write", title: "write", run: turn.write},
-		{key: "first", title: "read what was just written, once", reads: true, cold: true, run: turn.readFirst},
+		{key: "first", title: "read what was just written, once", reads: true, run: turn.readFirst},
 		{key: "again", title: "read a backlog again", reads: true, run: backlog{1, passRecords}.read},
 		{key: "groups", title: "five groups read it at once", reads: true, run: backlog{5, passRecords}.read},
 		{key: "steady", title: "2,000/s to one consumer", run: steady{partitions: partitions, rate: 2000, consumers: 1}.run},
@@ -38,7 +37,7 @@ func rows() []row {
 			run: steady{partitions: partitions, rate: 2000, consumers: 1, catchUp: true}.run,
 		},
 		{
-			key: "large", title: "read a backlog that is larger than the page cache", reads: true, cold: true, shortOfMemory: true,
+			key: "large", title: "read a backlog that is larger than the page cache", reads: true, shortOfMemory: true,
 			run: backlog{1, allRecords}.read,
 		},
 		{

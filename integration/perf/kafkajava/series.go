@@ -240,8 +240,10 @@ func (s *series) round(r *result, at *server) (sample, error) {
 
 func (s *series) floorOf(r *result, got sample) (float64, error) {
 	switch {
+	case r.shortOfMemory:
+		return floor.Backlog{Relayed: s.Copies > 1}.Measure(s.Data, got.records*recordBytes)
 	case r.reads:
-		return floor.Backlog{Cold: r.cold, Relayed: s.Copies > 1}.Measure(s.Data, got.records*recordBytes)
+		return floor.FromMemory(got.records * recordBytes)
 	case got.events != nil:
 		return floor.Measure(s.Data, got.events, got.seconds)
 	}
