@@ -41,7 +41,7 @@ var layout = map[string]rules{
 	"broker/backup/gate":     {"ledger metadata sharedlog versionedkey", false, true},
 	"broker/backup/manifest": {"archive ledger ledgerlist objectstore recordcodec", false, false},
 	"broker/backup/restore": {
-		"acl catalog cursor cut ledgerlist manifest metadata naming schema subjects subscription topic txnstate", false, false,
+		"acl catalog cursor cut ledgerlist manifest metadata naming offsetgap schema subjects subscription topic txnstate", false, false,
 	},
 	"broker/tiering": {
 		"archive jobs ledger ledgerlist metadata metastore objectstore offload policy sharedlog", false, true,
@@ -68,9 +68,9 @@ var layout = map[string]rules{
 	},
 	"broker/serving": {
 		"archive auth authz backlogcache catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch " +
-			"kafkaimport kafkareaders ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload offsetlog " +
-			"ownership policy pulsarpb ratelimit refusal replication schema series sharedlog sharepartition subscription " +
-			"tiering topic topicstats txn txnbuffer", true, true,
+			"kafkaimport kafkareaders ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload " +
+			"offsetgap offsetlog ownership policy pulsarpb ratelimit refusal replication schema series sharedlog " +
+			"sharepartition subscription tiering topic topicstats txn txnbuffer", true, true,
 	},
 	"broker/stats": {
 		"auth backlogcache balance balancer entrycache executor ingress kafkareaders managedledger metadata naming ownership " +
@@ -178,22 +178,24 @@ var layout = map[string]rules{
 	"messaging/kafkabatch":  {"entryformat protoscan pulsarpb schemaid", false, false},
 	"messaging/kafkaimport": {"kafkabatch", false, false},
 	"messaging/managedledger": {
-		"backlogcache cursor entrycache executor invariant ledger ledgerlist logerror metadata series sharedlog versionedkey", false, true,
+		"backlogcache cursor entrycache executor invariant ledger ledgerlist logerror metadata offsetgap series sharedlog " +
+			"versionedkey", false, true,
 	},
 	"messaging/managedledger/cursor": {
 		"entrycache executor invariant ledger ledgerlist logerror metadata naming sharedlog versionedkey", false, false,
 	},
 	"messaging/managedledger/backlogcache": {"entrycache invariant ledger sharedbuf sparemem", false, true},
 	"messaging/managedledger/entrycache":   {"executor ledger logerror", false, true},
-	"messaging/managedledger/ledgerlist":   {"ledger logerror metadata recordcodec", false, false},
+	"messaging/managedledger/ledgerlist":   {"ledger logerror metadata offsetgap recordcodec", false, false},
 	"messaging/managedledger/logerror":     {"ledger", false, false},
 	"messaging/managedledger/sharedlog":    {"backlogcache entrycache executor ledger ledgerlist logerror series tracing", false, true},
 	"messaging/managedledger/versionedkey": {"executor ledger logerror metadata", false, false},
 	"messaging/naming":                     {"", false, false},
 	"messaging/conversions":                {"kafkabatch ledger", false, true},
-	"messaging/kafkareaders":               {"entryformat executor ledger managedledger offsetlog series", false, true},
+	"messaging/kafkareaders":               {"entryformat executor ledger managedledger offsetgap offsetlog series", false, true},
 	"messaging/numbering":                  {"entryformat ledger", false, true},
-	"messaging/offsetlog":                  {"executor kafkabatch ledger logerror managedledger numbering", false, true},
+	"messaging/offsetlog":                  {"executor kafkabatch ledger logerror managedledger numbering offsetgap", false, true},
+	"messaging/offsetgap":                  {"", false, false},
 	"messaging/pendingack":                 {"ledger txn", false, false},
 	"messaging/policy":                     {"schema", false, false},
 	"messaging/protocol":                   {"protoscan pulsarpb", false, false},
@@ -210,10 +212,10 @@ var layout = map[string]rules{
 		"bounds cursor entryformat executor invariant kafkabatch keyshared ledger logerror managedledger murmur3 " +
 			"participant pendingack ratelimit refusal ring series sharepartition topicstats txn txnbuffer", false, false,
 	},
-	"messaging/topicstats": {"cursor kafkareaders managedledger naming replication series txn", false, false},
+	"messaging/topicstats": {"cursor kafkareaders managedledger naming offsetgap replication series txn", false, false},
 	"messaging/topic": {
 		"bounds cursor dedup entryformat executor idempotence invariant kafkabatch kafkaimport kafkareaders ledger " +
-			"ledgerlist logerror managedledger metadata naming numbering offload offsetlog participant pulsarpb ratelimit " +
+			"ledgerlist logerror managedledger metadata naming numbering offload offsetgap offsetlog participant pulsarpb ratelimit " +
 			"refusal replication ring series sharedbuf sharepartition subscription topicstats tracing txn txnbuffer", false, false,
 	},
 	"messaging/txn":         {"", false, false},
@@ -236,7 +238,7 @@ var layout = map[string]rules{
 	"observe/telemetry": {"series textfile tracing", true, true},
 	"observe/tracing":   {"ledger", false, false},
 
-	"remote/adminclient":  {"acl naming quota selfreport", false, false},
+	"remote/adminclient":  {"acl naming offsetgap quota selfreport", false, false},
 	"remote/client":       {"entryformat murmur3 naming protocol protoscan pulsarpb", true, true},
 	"remote/entrycopy":    {"entryformat kafkabatch protoscan", false, false},
 	"remote/kafkaclient":  {"certs javastore kafkabatch kafkaimport textfile", true, true},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/testkit"
@@ -108,6 +109,55 @@ func TestABackupRestoresEverythingOrAPart(t *testing.T) {
 	source.fails(3, "holds none", "backup", "release", holder, "--yes")
 	if left := ledgerObjects(t, objects); len(left) > 0 {
 		t.Errorf("nothing needs %q", left)
+	}
+}
+
+// valuesFrom returns the next n records of a consumer.
+func valuesFrom(t *testing.T, c *kgo.Client, n int) (values []string) {
+	for ctx := testkit.Deadline(t, time.Minute); len(values) < n; {
+		fetches := c.PollFetches(ctx)
+		testkit.AllSucceed(t, fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) { values = append(values, string(r.Value)) })
+	}
+	return values
+}
+
+func TestAConsumerThatIsAheadOfTheBackupSkipsNothing(t *testing.T) {
+	t.Parallel()
+	objects := t.TempDir()
+	source := startWithStore(t, objects)
+	source.ok("topics", "create", "clicks", "--kafka")
+	source.run(0, numbers(1, 4), "produce", "clicks")
+	source.ok("groups", "reset", "readers", "--topic", "clicks", "--to", "3", "--yes")
+	id := decoded[backup](source.user, "backup").ID
+	source.run(0, numbers(5, 7), "produce", "clicks")
+	source.ok("topics", "delete", "clicks", "--yes")
+	source.ok("restore", id, "--topic", "clicks")
+	elsewhere := startWithStore(t, objects)
+	elsewhere.ok("restore", id)
+
+	for _, b := range []broker{source, elsewhere} {
+		ahead := func(level kgo.IsolationLevel) *kgo.Client {
+			return b.kafkaClient(kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(level),
+				kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"clicks": {0: kgo.NewOffset().At(7)}}))
+		}
+		consumers := []*kgo.Client{ahead(kgo.ReadCommitted()), ahead(kgo.ReadUncommitted())}
+		b.shows("PARTITION FIRST LAST NEXT\n0 0 3 …", "topics", "offsets", "clicks")
+		b.run(0, numbers(11, 15), "produce", "clicks")
+		for _, c := range append(consumers, ahead(kgo.ReadCommitted()), ahead(kgo.ReadUncommitted())) {
+			if got := fmt.Sprint(valuesFrom(t, c, 2)[:2]); got != "[11 12]" {
+				t.Errorf("a consumer at offset 7 gets %s", got)
+			}
+		}
+		b.prints(numbers(11, 15), "tail", "clicks", "--offset", "7")
+		lag := func() int64 { return decoded[struct{ Lag int64 }](b.user, "groups", "show", "readers").Lag }
+		if got := lag(); got != 6 {
+			t.Errorf("the group lags by %d", got)
+		}
+		plan := decoded[struct{ Moves []struct{ Lag int64 } }](b.user, "groups", "reset", "readers", "--shift", "3", "--yes")
+		if got := lag(); got != 3 || plan.Moves[0].Lag != 3 {
+			t.Errorf("after the shift %+v across the gap, the group lags by %d", plan, got)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/sys/jobs"
 )
@@ -18,6 +19,8 @@ type OffsetRange struct {
 	End   int64 `json:"end"`   // the offset that the next message will get
 	// AtTime is the first offset whose record is not older than the time that was asked for, or else End.
 	AtTime *int64 `json:"atTime,omitempty"`
+	// Gaps are the offsets that restores have left out.
+	Gaps offsetgap.List `json:"gaps,omitempty"`
 }
 
 // OffsetRange returns that of a partition. millis is a time to look for, or nil.
@@ -43,6 +46,7 @@ func rangeOf(ctx context.Context, log *offsetlog.Log, millis *int64) (r OffsetRa
 	if err != nil {
 		return r, err
 	}
+	r.Gaps = log.Gaps()
 	r.End = max(r.Start, log.End()) // before the search, so that a record which comes in between is not passed over
 	if millis == nil {
 		return r, nil

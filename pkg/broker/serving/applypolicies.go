@@ -40,14 +40,15 @@ func (lt *Loaded) applyPolicies() {
 	}
 	lt.Limit.Set(rate, time.Now())
 	offloading := lt.Topic.Offload().Rules()
-	lt.Topic.Configure(lt.options(p))
+	options := lt.options(p)
+	lt.Topic.Configure(options)
 	lt.Topic.SetRetention(lt.retention())
 	lt.applyReplication()
 	if lt.Topic.Offload().Rules() != offloading {
 		lt.offload(func(bool) {})
 	}
-	if lt.Name.IsPersistent() && *p.Deduplication != lt.deduplicates {
-		// A topic recovers its producers' sequence ids when it opens.
+	if lt.Name.IsPersistent() && *p.Deduplication != lt.deduplicates || options.ImportsFrom == "" && lt.Topic.OwesGap() {
+		// A topic recovers its producers' sequence ids when it opens, and leaves the gap of a restore.
 		lt.Topic.EndDispatch(func() { ts.unload(lt, func(error) {}) })
 	}
 }

@@ -86,5 +86,5 @@ func (ts *Registry) GroupStatsOfClosed(name naming.TopicName, summary *topic.Sum
 		summary = &topic.Summary{}
 	}
 	return kafkareaders.GroupStatsOf(ts.GroupsOfClosed(name, summary), summary.Kafka.Released, summary.EndOffset,
-		summary.Kafka.Claim.Any)
+		summary.Kafka.Gaps, summary.Kafka.Claim.Any)
 }

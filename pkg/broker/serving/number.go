@@ -59,12 +59,12 @@ func (lt *Loaded) startNumbering() error {
 	if err != nil { // a compaction is running, or the numbering
 		return errNumbering
 	}
-	nextIndex := int64(log.NextIndex())
+	nextIndex, afterGaps := int64(log.NextIndex()), log.AfterGaps()
 	var resumeTrimming func()
 	resumeTrimming = log.PauseTrimming(func() {
 		ts.numberings.Run(func() {
 			began := time.Now()
-			earlier, err := lt.countOlder(log, nextIndex)
+			earlier, err := lt.countOlder(log, nextIndex, afterGaps)
 			lt.Exec.PostFunc(func() {
 				if err != nil {
 					ts.log.Warn("older messages cannot be given Kafka's offsets yet", "topic", lt.FullName, "reason", err)
@@ -81,7 +81,7 @@ func (lt *Loaded) startNumbering() error {
 }
 
 // countOlder returns the encoded offsets of all that is stored, when the compacted ledger carries them. It blocks.
-func (lt *Loaded) countOlder(log *managedledger.ManagedLedger, nextIndex int64) ([]byte, error) {
+func (lt *Loaded) countOlder(log *managedledger.ManagedLedger, nextIndex, afterGaps int64) ([]byte, error) {
 	ts, counter := lt.topics, &numbering.Counter{}
 	scan := offsetlog.ScanOn(log, ts.TopicEnv.Subscriptions.For(lt.FullName))
 	if err := lt.countCompacted(log.View(), counter); err != nil {
@@ -97,6 +97,7 @@ func (lt *Loaded) countOlder(log *managedledger.ManagedLedger, nextIndex int64) 
 		return nil, cmp.Or(err, ownership.ErrMoved)
 	}
 	counter.KeepIndexes(nextIndex)
+	counter.StartFrom(afterGaps) // a restored topic may have been numbered in another way after its backup
 	if log.Compacted() != nil {
 		c := compactionRun{
 			loaded: lt, keys: compaction.New(true, compaction.KeysPerRound), lastIndex: -1, work: &topicstats.CompactionWork{},

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,8 +115,9 @@ func printPlan(to *terminal.Stream, plan adminclient.ResetPlan) {
 		if m.Limited {
 			note = fmt.Sprintf("the partition goes from %d to %d", m.Start, m.End)
 		}
+		lag := cmp.Or(m.Lag, new(m.End-m.To))
 		rows = append(rows, []string{
-			session.Short(m.Topic), strconv.Itoa(m.Partition), offsetOf(m.From), offsetOf(&m.To), units.Count(m.End - m.To), note,
+			session.Short(m.Topic), strconv.Itoa(m.Partition), offsetOf(m.From), offsetOf(&m.To), units.Count(*lag), note,
 		})
 	}
 	to.Table([]string{"TOPIC", ">PARTITION", ">FROM", ">TO", ">LAG", "NOTE"}, rows)

@@ -166,8 +166,8 @@ func showOffsets(ctx context.Context, c session.Call) error {
 		var rows [][]string
 		for _, r := range ranges {
 			first, last := "", ""
-			if r.End > r.Start {
-				first, last = fmt.Sprint(r.Start), fmt.Sprint(r.End-1)
+			if r.Gaps.Count(r.Start, r.End) > 0 {
+				first, last = fmt.Sprint(r.Gaps.Highest(r.Start)), fmt.Sprint(r.Gaps.Shift(r.End, -1))
 			}
 			rows = append(rows, []string{fmt.Sprint(r.Partition), first, last, fmt.Sprint(r.End)})
 		}

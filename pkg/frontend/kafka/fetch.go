@@ -193,7 +193,7 @@ func (p *fetchedPartition) begin(c *conn, r *partitionReader, err error) {
 	if r.marker == nil {
 		r.marker = c.front.core.Catalog.Schemas.Bridge.NewMarker(r.loaded.Name)
 	}
-	if r.inDeletedTopic(p.offset) {
+	if r.inDeletedTopic(p.offset) && !r.log.SameAsBefore() {
 		p.err = offsetlog.ErrOutOfRange
 	}
 	r.loaded.Topic.Fetchers().Begin(c, p.offset, c.asFetcher)

@@ -4,17 +4,18 @@ import (
 	"sync"
 	"time"
 
+	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
 
 // Lag returns how many messages a group has yet to read. end is Env.EndOfMessages. The messages before released do not count,
 // since a TTL or a quota has given them up, although the group still gets those that are stored.
-func (g Group) Lag(released, end int64) int64 {
+func (g Group) Lag(released, end int64, gaps offsetgap.List) int64 {
 	if g.Offset == NoOffset {
 		return 0
 	}
-	return max(0, end-max(g.Offset, released))
+	return gaps.Count(max(g.Offset, released), end)
 }
 
 // Release applies the rules to the lag of the groups. What they release is trimmed at the next check of retention.
@@ -57,7 +58,7 @@ func (s *Set) slowestOf(groups []Group) (slowest Backlog, ok bool) {
 	}
 	for _, g := range groups {
 		offset := max(g.Offset, s.released)
-		if g.Lag(s.released, s.env.EndOfMessages()) > 0 && (!ok || offset < slowest.Offset) {
+		if g.Lag(s.released, s.env.EndOfMessages(), s.env.Managed.Gaps()) > 0 && (!ok || offset < slowest.Offset) {
 			slowest, ok = Backlog{Group: g.ID, Offset: offset}, true
 		}
 	}

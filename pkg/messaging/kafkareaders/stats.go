@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/observe/series"
 )
 
@@ -40,7 +41,7 @@ type FetcherStats struct {
 // Stats gives done the stats, perhaps inline.
 func (s *Set) Stats(done func(Stats)) {
 	s.longestBacklogSoon(func(longest Backlog, found bool) {
-		st := Stats{Groups: GroupStatsOf(s.groups(), s.released, s.env.EndOfMessages(), !s.env.Rules().Ignored)}
+		st := Stats{Groups: GroupStatsOf(s.groups(), s.released, s.env.EndOfMessages(), s.env.Managed.Gaps(), !s.env.Rules().Ignored)}
 		for i := range st.Groups {
 			g := &st.Groups[i]
 			if found && g.Lag > 0 && max(g.Offset, s.released) == longest.Offset {
@@ -55,9 +56,9 @@ func (s *Set) Stats(done func(Stats)) {
 }
 
 // GroupStatsOf returns what can be told of groups without the topic's log. See Group.Lag for released and end.
-func GroupStatsOf(groups []Group, released, end int64, keep bool) (all []GroupStats) {
+func GroupStatsOf(groups []Group, released, end int64, gaps offsetgap.List, keep bool) (all []GroupStats) {
 	for _, g := range groups {
-		st := GroupStats{Group: g, Lag: g.Lag(released, end), Keeps: keep}
+		st := GroupStats{Group: g, Lag: g.Lag(released, end, gaps), Keeps: keep}
 		if st.Lag > 0 {
 			st.BacklogBytes = -1
 		}

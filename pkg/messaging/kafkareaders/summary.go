@@ -1,6 +1,10 @@
 package kafkareaders
 
-import "time"
+import (
+	"time"
+
+	"geminga/pkg/messaging/offsetgap"
+)
 
 // Summary is what a topic that is closed cleanly stores about its readers.
 type Summary struct {
@@ -10,6 +14,8 @@ type Summary struct {
 	Claim    Claim `json:"claim,omitzero"`
 	End      int64 `json:"end,omitempty"`      // see ClaimOf
 	Released int64 `json:"released,omitempty"` // see Lag
+	// Gaps are the offsets that count for no lag.
+	Gaps offsetgap.List `json:"gaps,omitempty"`
 	// ReturnBy is the time, in ms since 1970, until which fetchers may come back. With Fetched it counts from the next opening.
 	ReturnBy int64 `json:"returnBy,omitempty"`
 	Fetched  bool  `json:"fetched,omitempty"`
@@ -32,6 +38,7 @@ func (s *Set) Resume(before *Summary) {
 // Summary returns the summary, without the topic's id.
 func (s *Set) Summary() Summary {
 	summary := Summary{Claim: s.last.claim, End: s.end(), Released: s.released, Fetched: s.Fetchers.lowest() != nobody}
+	summary.Gaps = s.env.Managed.Gaps()
 	if !s.last.known {
 		summary.Claim = s.claim()
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -70,6 +71,21 @@ func (m *ManagedLedger) UseShares(done func()) {
 	}, done)
 }
 
+// Gaps returns the offsets that restores have left out.
+func (m *ManagedLedger) Gaps() offsetgap.List { return m.list.info.Gaps }
+
+// AfterGaps returns the offset after those, also after one that AddGap has yet to store.
+func (m *ManagedLedger) AfterGaps() int64 { return m.list.info.AfterGaps() }
+
+// OwesGap reports that the log has been restored, and that AddGap has not succeeded since, under any owner.
+func (m *ManagedLedger) OwesGap() bool { return m.list.info.ResumeAt != 0 }
+
+// AddGap stores the gap that follows the end of a restored log. done is as in UseOffsets.
+func (m *ManagedLedger) AddGap(end int64, done func()) {
+	m.assertCurrent()
+	m.list.change(func(info *ledgerlist.Info) { info.Gaps, info.ResumeAt = info.Gaps.Resume(end, info.ResumeAt), 0 }, done)
+}
+
 // ConfirmOwner stores the list, which fails if the log has a later owner. done is as in UseOffsets.
 func (m *ManagedLedger) ConfirmOwner(done func()) {
 	m.assertCurrent()
@@ -111,6 +127,9 @@ func (m *ManagedLedger) EndNumbering(n Numbers, done func()) {
 	s := m.shared.Snapshot()
 	m.list.change(func(info *ledgerlist.Info) {
 		info.NextIndex = uint64(n.End)
+		if after := info.AfterGaps(); after > 0 && n.Start >= after { // else the count is from before the backup
+			info.Gaps, info.ResumeAt = offsetgap.List{{To: n.Start}}, 0
+		}
 		info.Offsets = ledgerlist.Offsets{
 			FirstLedger: s.Open().Ref.ID, InUse: true, Numbered: true, Earlier: n.Earlier,
 			Checkpoint: ledgerlist.Checkpoint{At: s.Last(), LatestTime: n.LatestTime},

@@ -83,7 +83,13 @@ func (m *mark) stamp(entry []byte) []byte {
 // KeepIndexes raises all offsets so that the next one is at least nextIndex, and follows the index of the last entry. The index
 // that Pulsar's clients see in messages is the offset from then on, and must not go back.
 func (c *Counter) KeepIndexes(nextIndex int64) {
-	by := max(0, max(nextIndex, c.nextIndex)-c.end.offset)
+	c.raise(max(0, max(nextIndex, c.nextIndex)-c.end.offset))
+}
+
+// StartFrom raises all offsets so that none is below least.
+func (c *Counter) StartFrom(least int64) { c.raise(max(0, least-c.start)) }
+
+func (c *Counter) raise(by int64) {
 	c.start += by
 	c.end.offset += by
 	for i := range c.pages {

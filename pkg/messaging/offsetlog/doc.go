@@ -6,7 +6,8 @@
 // Every entry carries the offset of its last message, so offsets need no index: a reader that goes on where it stopped has a
 // Position, and any other bisects the entries. The start is the first offset of the oldest entry, or where DeleteRecords has put
 // it. Compaction leaves gaps and does not move it. The end counts only entries that are on a quorum. The last stable offset is
-// where the oldest open transaction begins.
+// where the oldest open transaction begins. The offsets that a restore has left out are valid positions for as long as the
+// record after them is there.
 //
 // That is the form of a topic with cleanup.policy=compact. On any other, readers get all that the log still has, and from the
 // compacted ledger only what lies before that.

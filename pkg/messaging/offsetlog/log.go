@@ -7,6 +7,7 @@ import (
 
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/numbering"
+	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -39,6 +40,8 @@ type Log struct {
 	exec        *executor.Executor
 	firstLedger ledger.ID        // earlier entries have no offsets
 	earlier     *numbering.Table // of the entries in the log that do not carry their offsets; nil: all do
+	gaps        offsetgap.List
+	sameTopic   bool // see SameAsBefore
 
 	deleted atomic.Int64 // see SetStart
 	oldest  atomic.Pointer[oldestEntry]
@@ -71,8 +74,9 @@ type trimmedCount struct {
 // New returns the Log of a managed ledger, on the topic's executor. Callbacks will run on exec.
 func New(m *managedledger.ManagedLedger, exec *executor.Executor, tail Tail) (*Log, error) {
 	stored := m.Offsets()
-	l := &Log{managed: m, exec: exec, firstLedger: stored.FirstLedger, tail: tail}
-	l.deleted.Store(stored.Start)
+	l := &Log{managed: m, exec: exec, firstLedger: stored.FirstLedger, gaps: m.Gaps(), tail: tail}
+	l.sameTopic = m.Restored() != nil && !m.Restored().Renamed
+	l.SetStart(stored.Start)
 	if stored.Numbered {
 		l.firstLedger = 0
 	}
@@ -95,6 +99,12 @@ func ScanOn(m *managedledger.ManagedLedger, exec *executor.Executor) numbering.S
 
 // Earlier returns the offsets of the entries in the log that do not carry theirs, or nil.
 func (l *Log) Earlier() *numbering.Table { return l.earlier }
+
+// Gaps returns the offsets that restores have left out.
+func (l *Log) Gaps() offsetgap.List { return l.gaps }
+
+// SameAsBefore reports that the topic was restored under its own name, so that a position from before is valid in it.
+func (l *Log) SameAsBefore() bool { return l.sameTopic }
 
 // Source says what readers get of a topic that has a compacted ledger.
 type Source uint32
@@ -152,7 +162,7 @@ func (l *Log) Used() bool {
 }
 
 // SetStart hides the records before an offset. The topic calls it when that is stored.
-func (l *Log) SetStart(offset int64) { l.deleted.Store(offset) }
+func (l *Log) SetStart(offset int64) { l.deleted.Store(l.gaps.Lowest(offset)) }
 
 // Advance moves the end. The topic calls it on its executor, when the entries are readable.
 func (l *Log) Advance(tail Tail) {

@@ -31,7 +31,7 @@ type Fetched struct {
 	gap   bool  // the only entry is no stored one
 }
 
-// IsGap reports that the only entry is no stored one: compaction has removed everything from the offset to the end.
+// IsGap reports that the only entry is no stored one: compaction or a restore has left nothing from the offset to the end.
 func (f *Fetched) IsGap() bool { return f.gap }
 
 // After returns the position after the first n entries. They must not have been released yet.
@@ -111,9 +111,10 @@ func (r *request) find(p Position, then func(i int64)) {
 
 // search is find without a hint.
 func (r *request) search(p Position, then func(i int64)) {
+	p.Offset = r.log.gaps.Highest(p.Offset)
 	// Each entry has an offset at least, so a reader near the end finds its place among the newest entries, which are cached.
 	end, _ := r.view.Find(following(r.tail.Last))
-	low, precedes := end-(r.tail.End-p.Offset), func(info kafkabatch.Info) bool { return info.Next <= p.Offset }
+	low, precedes := end-r.log.gaps.Count(p.Offset, r.tail.End), func(info kafkabatch.Info) bool { return info.Next <= p.Offset }
 	local := r.view.AfterStore()
 	if local <= max(low, r.first) || local >= r.view.Len() {
 		r.bisect(low, precedes, then)

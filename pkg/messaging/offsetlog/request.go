@@ -122,7 +122,7 @@ func (r *request) readOldest(at ledger.Position) {
 }
 
 func (r *request) startAt(offset int64) {
-	r.start = max(offset, r.log.deleted.Load())
+	r.start = max(r.log.gaps.Lowest(offset), r.log.deleted.Load()) // a reader in a gap before the first record has missed nothing
 	r.tail.End, r.tail.Stable = max(r.tail.End, r.start), max(r.tail.Stable, r.start)
 	r.run(r)
 }

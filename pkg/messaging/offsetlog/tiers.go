@@ -11,7 +11,7 @@ func (l *Log) LocalStart(done func(int64, error)) {
 func (l *Log) AfterUploads(done func(int64, error)) {
 	l.beginInLog(func(r *request) {
 		r.offsetOfEntry(r.view.AfterUploads(), func(offset int64, err error) {
-			if offset == r.start {
+			if l.gaps.Lowest(offset) == r.start {
 				offset = -1
 			}
 			done(offset, err)

@@ -159,7 +159,7 @@ func (p *Partition) Progress(ctx context.Context, log *offsetlog.Log) (Progress,
 	end := log.End()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	undelivered := max(0, end-max(first, p.state.End()))
+	undelivered := log.Gaps().Count(max(first, p.state.End()), end)
 	start := max(first, p.state.Start())
-	return Progress{Start: start, Lag: min(p.state.Unfinished()+undelivered, max(0, end-start))}, nil
+	return Progress{Start: start, Lag: min(p.state.Unfinished()+undelivered, log.Gaps().Count(start, end))}, nil
 }

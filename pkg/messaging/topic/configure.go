@@ -15,6 +15,9 @@ func (t *Topic) Configure(o Options) {
 	t.exec.AssertCurrent()
 	o.EnsureDefaults()
 	next := t.opts.with(&o)
+	if next.ImportsFrom == "" && t.OwesGap() {
+		next.ImportsFrom = t.opts.ImportsFrom
+	}
 	if next == *t.opts {
 		return
 	}

@@ -125,7 +125,7 @@ func (o *offsetTracker) advance(txns *txnbuffer.Buffer) {
 
 // endOfMessages is the offset that a group commits when it has read everything. Most clients do not count the markers after the
 // last message, and their groups would seem to lag for ever.
-func (o *offsetTracker) endOfMessages() int64 { return o.tail.End - o.markers }
+func (o *offsetTracker) endOfMessages() int64 { return o.log.Gaps().Shift(o.tail.End, -o.markers) }
 
 func (t *Topic) endOfMessages() int64 {
 	if t.offsets == nil {

@@ -170,7 +170,7 @@ func (t *Topic) addShareLag(st *topicstats.Subscription) {
 	if st.ShareGroup == nil {
 		return
 	}
-	st.MsgBacklog = st.ShareGroup.Lag(t.endOfMessages(), st.MsgBacklog)
+	st.MsgBacklog = st.ShareGroup.Lag(t.endOfMessages(), st.MsgBacklog, t.gaps())
 	st.MsgBacklogNoDelayed = st.MsgBacklog
 	if st.MsgBacklog == 0 {
 		st.BlockedOn, st.WhyIdle, st.Stalled = "", "", 0

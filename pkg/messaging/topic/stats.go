@@ -84,7 +84,7 @@ func (t *Topic) ownStats(now time.Time) *topicstats.Topic {
 	}
 	st.EndOffset = -1
 	if t.offsets != nil {
-		st.EndOffset = t.offsets.endOfMessages()
+		st.EndOffset = t.gaps().Rank(t.offsets.endOfMessages())
 		st.GroupsSerial = t.env.Metrics.Serial(&t.offsets.serial)
 	}
 	t.txns.stats(st, now)

@@ -196,7 +196,7 @@ func (t *Topic) storeSummary() {
 			sub.OldestStored = topicstats.Millis(m.StoredAt(sub.first))
 		}
 		if sub.share != nil {
-			sub.ShareLag = new(sub.share.Lag(t.endOfMessages(), sub.Backlog))
+			sub.ShareLag = new(sub.share.Lag(t.endOfMessages(), sub.Backlog, t.gaps()))
 		}
 		s.Subscriptions[name] = sub
 		cluster, _ := naming.ClusterOfSubscription(name)

@@ -202,7 +202,8 @@ func Key(n naming.TopicName) string {
 // that order.
 func (t *Topic) recover(done func(error)) {
 	steps := []func(func(error)){
-		t.recoverDedup, t.endNumbering, t.recoverIndex, t.recoverOffsets, t.txns.recover, t.subs.recover, t.replication.recover,
+		t.recoverDedup, t.endNumbering, t.recoverIndex, t.resumeOffsets, t.recoverOffsets, t.txns.recover, t.subs.recover,
+		t.replication.recover,
 	}
 	var next func(error)
 	next = func(err error) {

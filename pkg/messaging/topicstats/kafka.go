@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/kafkareaders"
+	"geminga/pkg/messaging/offsetgap"
 )
 
 // OutsideGroups is the subscription in which stats show Kafka's consumers that are no members of a group.
@@ -96,11 +97,11 @@ type ShareGroup struct {
 
 // Lag counts the records before an end that the group has not finished. While that is not known, it returns the entries in its
 // subscription's backlog.
-func (g *ShareGroup) Lag(end, entries int64) int64 {
+func (g *ShareGroup) Lag(end, entries int64, gaps offsetgap.List) int64 {
 	if g.Next < 0 {
 		return entries
 	}
-	return g.Unfinished + max(0, end-g.Next)
+	return g.Unfinished + gaps.Count(g.Next, end)
 }
 
 // plus returns the sum of two, each of which may be nil.

@@ -57,7 +57,7 @@ type Topic struct {
 	ProducerCount   int                     `json:"-"`
 	ConsumerCount   int                     `json:"-"`
 	MsgBacklog      int64                   `json:"-"`
-	EndOffset       int64                   `json:"-"` // -1: it has no offsets
+	EndOffset       int64                   `json:"-"` // without the gaps of restores; -1: it has no offsets
 	EvictionsBySize int64                   `json:"-"`
 	EvictionsByTime int64                   `json:"-"`
 

@@ -105,6 +105,7 @@ type OffsetMove struct {
 	To        int64  `json:"to"`
 	Start     int64  `json:"start"`
 	End       int64  `json:"end"`
+	Lag       *int64 `json:"lag,omitempty"`     // from To on; nil: the broker does not say, and it is End - To
 	Limited   bool   `json:"limited,omitempty"` // the wanted offset is outside the partition
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/url"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offsetgap"
 )
 
 // CreateKafkaTopic makes a topic as a Kafka client would, and returns it. Without partitions it gets the broker's default number.
@@ -52,6 +53,8 @@ type OffsetRange struct {
 	Partition int   `json:"partition"`
 	Start     int64 `json:"start"` // the first offset
 	End       int64 `json:"end"`   // the offset that the next message will get
+	// Gaps are the offsets that restores have left out.
+	Gaps offsetgap.List `json:"gaps,omitempty"`
 }
 
 // OffsetRanges returns that of each partition. A topic without partitions is partition 0.

@@ -68,6 +68,10 @@ func (c *Cutter) closeList(ctx context.Context, key string, list *ledgerlist.Inf
 			filled = append(filled, ref.ID)
 		}
 	}
+	// Such a topic stores the gap of its restore before any entry, so the list is older than those.
+	if len(filled) > 0 && list.ResumeAt != 0 && list.Offsets.FirstLedger != 0 && !list.Offsets.Imported {
+		return fmt.Errorf("%w: %s has been opened for the first time after its restore", ErrChanged, key)
+	}
 	list.Epoch, list.Deleting, list.Compacting, list.Summary, list.Pages = 0, nil, ledgerlist.DeletingLedger{}, nil, nil
 	list.DateClosed()
 	if len(filled) < 2 {

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,7 +10,9 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
 )
@@ -192,6 +195,9 @@ func (p *planner) addTopic(t *wholeTopic, s state) error {
 			return err
 		}
 	}
+	if err := p.addUnusedPartitions(t, int(record.number("partitions"))); err != nil {
+		return err
+	}
 	if len(record) > 0 {
 		id.CreatedAt = record.number("createdAt")
 		p.addPartitioned(t.to, record)
@@ -201,6 +207,30 @@ func (p *planner) addTopic(t *wholeTopic, s state) error {
 	}
 	p.Topics[id.ID()] = t.to
 	return nil
+}
+
+// addUnusedPartitions stores those that the backup has no list of, since they may have got records afterwards.
+func (p *planner) addUnusedPartitions(t *wholeTopic, partitions int) error {
+	for i := 0; i < partitions && t.from.IsPersistent(); i++ {
+		key := topic.Key(t.to.WithPartition(i))
+		if p.Manifest.Lists[topic.Key(t.from.WithPartition(i))] != nil || p.Cluster[key].Version != 0 {
+			continue
+		}
+		ops, err := p.partitionOps(key, &ledgerlist.Info{CreatedAt: p.Now.UnixMilli()}, t.from != t.to)
+		if err != nil {
+			return err
+		}
+		p.write(key, ops...)
+	}
+	return nil
+}
+
+// partitionOps is listOps for the list of a topic.
+func (p *planner) partitionOps(key string, list *ledgerlist.Info, renamed bool) ([]metadata.Operation, error) {
+	list.Restored = cmp.Or(list.Restored, &ledgerlist.Restored{})
+	list.Restored.Renamed = renamed
+	list.LeaveGap(offsetgap.ResumeAt(p.Now))
+	return p.listOps(key, list)
 }
 
 // addPartitioned gives a topic that comes back alone a new id. The groups of a running cluster may still have offsets under the
@@ -240,7 +270,7 @@ func (p *planner) addPartition(from naming.TopicName) error {
 	if !p.scope.whole() {
 		list.CreatedAt = p.Now.UnixMilli()
 	}
-	listOps, err := p.listOps(toKey, list)
+	listOps, err := p.partitionOps(toKey, list, from != to)
 	p.Partitions = append(p.Partitions, to)
 	p.write(toKey, append(ops, listOps...)...)
 	return err

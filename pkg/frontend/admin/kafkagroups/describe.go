@@ -119,7 +119,7 @@ func (c *Cluster) addRange(ctx context.Context, t catalog.TopicInfo, p *Position
 	}
 	p.Start, p.End = &r.Start, &r.End
 	if p.Offset != nil && p.Lag == nil {
-		p.Lag = new(max(0, r.End-*p.Offset))
+		p.Lag = new(r.Gaps.Count(*p.Offset, r.End))
 	}
 	return nil
 }

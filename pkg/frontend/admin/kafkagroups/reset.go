@@ -32,6 +32,7 @@ type Move struct {
 	To        int64  `json:"to"`
 	Start     int64  `json:"start"`
 	End       int64  `json:"end"`
+	Lag       int64  `json:"lag"`               // from To on
 	Limited   bool   `json:"limited,omitempty"` // the wanted offset is outside the partition, so To is its start or its end
 }
 
@@ -154,7 +155,7 @@ func (c *Cluster) planTopic(ctx context.Context, t catalog.TopicInfo, r *Reset, 
 		}
 		wanted := r.wanted(p, committed[p.Partition], exact[p.Partition])
 		m.To = min(max(wanted, p.Start), p.End)
-		m.Limited = m.To != wanted
+		m.Lag, m.Limited = p.Gaps.Count(m.To, p.End), m.To != wanted
 		moves = append(moves, m)
 	}
 	return moves, nil
@@ -171,7 +172,7 @@ func (r *Reset) wanted(p PartitionRange, committed, exact int64) int64 {
 	case r.Time != nil:
 		return *p.AtTime
 	case r.Shift != nil:
-		return committed + min(*r.Shift, p.End+1-committed) // the sum itself could overflow
+		return p.Gaps.Shift(committed, min(*r.Shift, p.Gaps.Rank(p.End)+1-p.Gaps.Rank(committed))) // the sum itself could overflow
 	}
 	return exact
 }

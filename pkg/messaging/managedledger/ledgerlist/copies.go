@@ -63,6 +63,8 @@ type Restored struct {
 	// Through is the highest id among the restored ledgers. Another topic of this cluster may have ledgers with the same ids.
 	Through  ledger.ID `json:"through"`
 	Outcomes Outcomes  `json:"outcomes,omitzero"`
+	// Renamed says that the topic had another name in the backup.
+	Renamed bool `json:"renamed,omitempty"`
 	// Opened says that an owner has read the last restored entries, and has stored what it has learned from them.
 	Opened bool `json:"opened,omitempty"`
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -54,6 +55,10 @@ type Info struct {
 	Pages []ledger.ID `json:"pages,omitempty"`
 	// Restored is nil unless the list has come from a backup.
 	Restored *Restored `json:"restored,omitempty"`
+	// Gaps are the offsets that restores have left out. ResumeAt is where the gap of the last restore ends, until an owner has read
+	// where it begins and has added it.
+	Gaps     offsetgap.List `json:"gaps,omitempty"`
+	ResumeAt int64          `json:"resumeAt,omitempty"`
 	// Format is empty for a list that every build may use. Builds without this field match its name to Epoch, as JSON names are
 	// compared without case, and so refuse the list: a text is no number.
 	Format string `json:"EPOCH,omitempty"`
@@ -93,7 +98,7 @@ func Decode(b []byte) (Info, error) {
 	if err := json.Unmarshal(b, &info); err != nil {
 		return Info{}, fmt.Errorf("%w: ledger list: %w", logerror.ErrCorrupt, err)
 	}
-	known := []string{"", FormatOffsets, FormatTransactions, FormatNumbered, FormatStores, FormatImports, FormatShares}
+	known := []string{"", FormatOffsets, FormatTransactions, FormatNumbered, FormatStores, FormatImports, FormatShares, FormatGaps}
 	if !slices.Contains(known, info.Format) {
 		return Info{}, fmt.Errorf("%w: ledger list: format %q is of a later build", logerror.ErrCorrupt, info.Format)
 	}

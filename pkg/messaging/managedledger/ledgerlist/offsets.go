@@ -20,6 +20,9 @@ const FormatImports = "6"
 // FormatShares is Info.Format once a share group has used the log. Builds without it cannot read the notes of its cursor.
 const FormatShares = "7"
 
+// FormatGaps is Info.Format once a topic has been restored. Builds without it would give out offsets a second time.
+const FormatGaps = "8"
+
 // Offsets is the part of the list for a log whose messages have Kafka's offsets. The offsets themselves are in the entries.
 type Offsets struct {
 	FirstLedger ledger.ID `json:"firstLedger"` // the entries of earlier ledgers carry none; 0: the log has no offsets
@@ -52,6 +55,15 @@ type Checkpoint struct {
 
 // OffsetsInUse reports that Kafka's clients have used the log.
 func (i *Info) OffsetsInUse() bool { return i.Format == FormatOffsets || i.Offsets.InUse }
+
+// LeaveGap makes the next owner go on at an offset.
+func (i *Info) LeaveGap(resumeAt int64) {
+	i.Offsets.InUse = i.OffsetsInUse()
+	i.Format, i.ResumeAt = max(i.Format, FormatGaps), max(i.ResumeAt, resumeAt)
+}
+
+// AfterGaps returns the offset after all that restores have left out, or 0.
+func (i *Info) AfterGaps() int64 { return max(i.Gaps.End(), i.ResumeAt) }
 
 const maxCompactionMarks = 64
 

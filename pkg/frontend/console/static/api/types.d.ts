@@ -362,12 +362,14 @@ export interface OffsetRange {
   partition: number;
   start: number;
   end: number;
+  gaps?: { from: number; to: number }[];
 }
 
 export interface OffsetMove extends OffsetRange {
   topic: string;
   from: number | null;
   to: number;
+  lag: number;
   limited?: boolean;
 }
 

@@ -72,7 +72,7 @@ function moveTable(rows) {
       { title: 'Partition', kind: 'number', cell: (m) => m.partition },
       { title: 'From', kind: 'number', cell: (m) => offsetText(m.from) },
       { title: 'To', kind: 'number', cell: (m) => [m.limited && badge(m.to === m.end ? 'its end' : 'its start', 'warn'), ' ', String(m.to)] },
-      { title: 'New lag', kind: 'number wide', cell: (m) => count(m.end - m.to) },
+      { title: 'New lag', kind: 'number wide', cell: (m) => count(m.lag) },
     ],
   });
 }

@@ -21,6 +21,10 @@ const risks = {
   'delete.retention.ms': 'A shorter time deletes tombstones that slow consumers have not seen.',
 };
 
+// The start and the end of a partition without the offsets that a restore has left out.
+const startOf = (/** @type {OffsetRange} */ r) => r.gaps?.find((gap) => gap.from === r.start)?.to ?? r.start;
+const endOf = (/** @type {OffsetRange} */ r) => r.gaps?.find((gap) => gap.to === r.end)?.from ?? r.end;
+
 /** @param {Context} context */
 function offsetCard({ page, name, detail }) {
   const body = h('div', {}, loading());
@@ -43,7 +47,7 @@ function offsetCard({ page, name, detail }) {
    */
   function linked(r, offset) {
     const query = { from: `offset:${offset}`, partition: detail.topic.partitions > 0 ? r.partition : '' };
-    return r.end > r.start ? h('a', { href: links.topic(name.full, 'messages', query) }, String(offset)) : muted('–');
+    return endOf(r) > r.start ? h('a', { href: links.topic(name.full, 'messages', query) }, String(offset)) : muted('–');
   }
 
   function draw() {
@@ -53,8 +57,8 @@ function offsetCard({ page, name, detail }) {
       key: (r) => String(r.partition),
       columns: [
         { title: 'Partition', cell: (r) => r.partition },
-        { title: 'First', kind: 'number', cell: (r) => linked(r, r.start) },
-        { title: 'Last', kind: 'number', cell: (r) => linked(r, r.end - 1) },
+        { title: 'First', kind: 'number', cell: (r) => linked(r, startOf(r)) },
+        { title: 'Last', kind: 'number', cell: (r) => linked(r, endOf(r) - 1) },
         { title: 'Next', kind: 'number', cell: (r) => String(r.end) },
       ],
     })));
