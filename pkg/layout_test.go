@@ -41,7 +41,8 @@ var layout = map[string]rules{
 	"broker/backup/gate":     {"ledger metadata sharedlog versionedkey", false, true},
 	"broker/backup/manifest": {"archive ledger ledgerlist objectstore recordcodec", false, false},
 	"broker/backup/restore": {
-		"acl catalog cursor cut ledgerlist manifest metadata naming offsetgap schema subjects subscription topic txnstate", false, false,
+		"acl catalog cursor cut ledger ledgerlist manifest metadata naming offsetgap schema subjects subscription topic " +
+			"txnstate", false, false,
 	},
 	"broker/tiering": {
 		"archive jobs ledger ledgerlist metadata metastore objectstore offload policy sharedlog", false, true,

@@ -106,6 +106,38 @@ func TestWhatARestoreBringsBack(t *testing.T) {
 	}
 }
 
+func TestAReaderThatIsAheadOfTheBackupSkipsNothing(t *testing.T) {
+	for _, only := range []string{"", orders} {
+		t.Run("only "+only, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := newSite(t, "source", &storetest.Store{})
+				s.publish(orders, 0, 2)
+				id := s.backUp()
+				s.publish(orders, 2, 9)
+				for round := range 3 {
+					p := s.subscribe(orders, "reader")
+					_, ids := s.receive(p, time.Second)
+					hangUp(p)
+					s = newSite(t, fmt.Sprint("restored-", round), s.objects)
+					s.do(restoring(id, only, ""))
+					s.publish(orders, 10, 20)
+					p = s.dial()
+					p.Lookup(orders)
+					read := brokertest.Subscribing{Topic: orders, Name: "ahead", Id: 1, Transient: true}.Command(p.Id())
+					read.Subscribe.StartMessageId = ids[len(ids)-1]
+					p.Send(read)
+					p.Expect(pulsarpb.BaseCommand_SUCCESS)
+					p.Flow(1, 100)
+					if got, _ := s.receive(p, time.Second); !slices.Equal(got, numbers(10, 20)) {
+						t.Errorf("after restore number %d, a reader at a lost message gets %q", round+1, got)
+					}
+					hangUp(p)
+				}
+			})
+		})
+	}
+}
+
 func TestRestoresThatAreRefused(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newSite(t, "a", &storetest.Store{})

@@ -19,6 +19,7 @@ import (
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/acl"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -48,9 +49,13 @@ type Plan struct {
 	Notes  []string
 }
 
-// idsAfterBackup is more ledgers than a cluster creates between a backup and its loss. A client that outlives both may still
-// acknowledge a message of that time, whose id must not be that of a new one.
-const idsAfterBackup = 1 << 32
+// A client may have a message id from after the backup, also from an earlier restore of it. That must lie before all new ones, or a
+// reader would skip some and an acknowledgement would name one. So ledger ids go on from the clock, as offsets do in package
+// offsetgap. At this pace they stay below the 2^40 that geo-replication allows until the year 2109.
+const (
+	millisPerLedgerID = 4
+	idsAfterBackup    = 1 << 32 // stands in for the clock if the backup is ahead of that
+)
 
 type planner struct {
 	*Input
@@ -86,7 +91,9 @@ func New(in *Input) (*Plan, error) {
 	if err := p.beginWhole(); err != nil {
 		return nil, err
 	}
-	p.raiseLedgerCounter()
+	if p.scope.whole() || len(topics) > 0 || len(p.packagesInScope()) > 0 {
+		p.raiseLedgerCounter()
+	}
 	for _, step := range []func([]*wholeTopic) error{
 		p.checkEmpty, p.raiseFormat, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addPackages, p.addTopics,
 		p.addLogs,
@@ -166,11 +173,11 @@ func (p *planner) put(key string, value []byte) {
 	}
 }
 
-// raiseLedgerCounter makes every ledger that is created from now on follow the restored ones.
+// raiseLedgerCounter makes every ledger that is created from now on follow the restored ones, and the lost ones.
 func (p *planner) raiseLedgerCounter() {
-	least := p.Manifest.LastLedger
-	if p.scope.whole() {
-		least += idsAfterBackup
+	least := ledger.ID(p.Now.UnixMilli() / millisPerLedgerID)
+	if least <= p.Manifest.LastLedger {
+		least = p.Manifest.LastLedger + idsAfterBackup
 	}
 	if have := p.Cluster.LastLedger(); have < least {
 		p.Txns = append(p.Txns, metadata.Txn{}.Then(metadata.Add(metadata.LedgerCounterKey, int64(least-have))))
