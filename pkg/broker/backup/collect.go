@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -146,11 +147,15 @@ func (c *collector) run(ctx context.Context, name string) error {
 		return err
 	}
 	c.listing = archive.Listing{}
-	steps := []func(context.Context) error{
-		c.pruneAndMarkBackups,
-		func(ctx context.Context) error { return c.listing.List(ctx, c.store, archive.ClusterPrefix(c.cluster)) },
-		c.markLists, c.markHeldAndShrinkOwnHolds, c.lease.renew, c.sweep,
+	list := func(ctx context.Context) error { return c.listing.List(ctx, c.store, archive.ClusterPrefix(c.cluster)) }
+	if err := inOrder(ctx, c.pruneAndMarkBackups, list, c.markLists); err != nil {
+		return err
 	}
+	// Neither needs the other, so trouble with a hold does not spread along a chain of restored clusters.
+	return errors.Join(inOrder(ctx, c.markHeld, c.lease.renew, c.sweep), c.shrinkOwnHolds(ctx))
+}
+
+func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
@@ -226,40 +231,29 @@ func (c *collector) markLists(ctx context.Context) error {
 	return err
 }
 
-func (c *collector) markHeldAndShrinkOwnHolds(ctx context.Context) error {
+// markHeld fails on a damaged hold, since only its holder knows what that needs.
+func (c *collector) markHeld(ctx context.Context) error {
 	holds, err := manifest.ListHolds(ctx, c.store)
-	for i := 0; err == nil && i < len(holds); i++ {
-		h := holds[i]
-		if h.Source != c.cluster && h.Holder != c.cluster {
+	if err != nil {
+		return err
+	}
+	for _, h := range holds {
+		if h.Source != c.cluster {
 			continue
 		}
-		var held []archive.Series
-		held, err = h.Read(ctx, c.store)
-		switch {
-		case err != nil:
-		case h.Source == c.cluster:
-			for _, series := range held {
-				c.needed[series] = true
-			}
-		default:
-			err = c.shrink(ctx, h, held)
+		held, err := h.Read(ctx, c.store)
+		if errors.Is(err, archive.ErrDamaged) {
+			return fmt.Errorf("%w; the next collection of its holder replaces it. If that cluster is gone, run: geminga backup release %s",
+				err, h.Holder)
+		}
+		if err != nil {
+			return err
+		}
+		for _, series := range held {
+			c.needed[series] = true
 		}
 	}
-	return err
-}
-
-// shrink lets another cluster delete the objects that this one has restored and no longer needs.
-func (c *collector) shrink(ctx context.Context, h manifest.Hold, held []archive.Series) error {
-	all := len(held)
-	held = slices.DeleteFunc(held, func(series archive.Series) bool { return !c.needed[series] })
-	if len(held) == all {
-		return nil
-	}
-	err := manifest.WriteHolds(ctx, c.store, c.cluster, held)
-	if err == nil {
-		c.strays = append(c.strays, h.Key)
-	}
-	return err
+	return nil
 }
 
 func (c *collector) sweep(ctx context.Context) error {
@@ -278,5 +272,76 @@ func (c *collector) sweep(ctx context.Context) error {
 	}
 	c.collected.Objects += len(keys)
 	c.collected.Bytes += bytes
+	return nil
+}
+
+// shrinkOwnHolds lets other clusters delete the objects that this one has restored and no longer needs.
+func (c *collector) shrinkOwnHolds(ctx context.Context) error {
+	holds, err := manifest.ListHolds(ctx, c.store)
+	if err != nil {
+		return err
+	}
+	bySource := map[string][]manifest.Hold{}
+	for _, h := range holds {
+		if h.Holder == c.cluster {
+			bySource[h.Source] = append(bySource[h.Source], h)
+		}
+	}
+	var errs []error
+	for _, source := range slices.Sorted(maps.Keys(bySource)) {
+		errs = append(errs, c.shrink(ctx, source, bySource[source]))
+	}
+	return errors.Join(errs...)
+}
+
+// shrink leaves one hold on a source, with what is still needed. A damaged hold may have named any of the source's series.
+func (c *collector) shrink(ctx context.Context, source string, holds []manifest.Hold) error {
+	held, damaged := map[archive.Series]bool{}, false
+	for _, h := range holds {
+		all, err := h.Read(ctx, c.store)
+		switch {
+		case errors.Is(err, archive.ErrDamaged):
+			damaged = true
+		case err != nil:
+			return err
+		default:
+			for _, series := range all {
+				held[series] = true
+			}
+		}
+	}
+	var kept []archive.Series
+	for series := range c.needed {
+		if held[series] || damaged && series.Cluster == source {
+			kept = append(kept, series)
+		}
+	}
+	if len(holds) == 1 && !damaged && len(kept) == len(held) {
+		return nil
+	}
+	return c.replace(ctx, holds, kept)
+}
+
+// replace writes a new hold even if an old one has the same series, because a deletion that seemed to fail may yet take that one.
+func (c *collector) replace(ctx context.Context, old []manifest.Hold, kept []archive.Series) error {
+	if len(old) > 1 { // a store that refuses deletions must not get another hold with each attempt
+		if err := c.store.Delete(ctx, manifest.NewHoldKey(old[0].Source, c.cluster)); err != nil {
+			return err
+		}
+	}
+	if err := manifest.WriteHolds(ctx, c.store, c.cluster, kept); err != nil {
+		return err
+	}
+	if err := c.lease.renew(ctx); err != nil {
+		return err
+	}
+	keys := make([]string, len(old))
+	for i, h := range old {
+		keys[i] = h.Key
+	}
+	if err := c.store.Delete(ctx, keys...); err != nil {
+		return err
+	}
+	c.collected.Objects += len(keys)
 	return nil
 }

@@ -15,5 +15,7 @@
 //   - A backup exists only when all its objects have been read back from the store, or were listed there by this backup.
 //   - An object is deleted only by the cluster that has written it, and only when no list of ledgers, no backup and no hold names
 //     its series. If any of those cannot be read, nothing is deleted.
+//   - A cluster replaces its own damaged holds from its lists and backups. It deletes a hold only when it has read back a new one
+//     with all that it still needs of it.
 //   - A series that nothing names is never named again, so a deletion that comes late does no harm.
 package backup

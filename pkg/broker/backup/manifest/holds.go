@@ -40,6 +40,11 @@ func (h Hold) Read(ctx context.Context, store objectstore.Store) (series []archi
 	return series, decode(h.Key, data, &series)
 }
 
+// NewHoldKey returns a key that no hold has had.
+func NewHoldKey(source, holder string) string {
+	return holdsPrefix + source + "/" + holder + "/" + rand.Text()
+}
+
 // WriteHolds has a cluster hold those of the series that others own.
 func WriteHolds(ctx context.Context, store objectstore.Store, holder string, series []archive.Series) error {
 	bySource := map[string][]archive.Series{}
@@ -49,13 +54,13 @@ func WriteHolds(ctx context.Context, store objectstore.Store, holder string, ser
 		}
 	}
 	for source, held := range bySource {
-		key := holdsPrefix + source + "/" + holder + "/" + rand.Text()
+		key := NewHoldKey(source, holder)
 		data, err := recordcodec.CompressJSON(held)
 		if err == nil {
 			err = archive.PutVerified(ctx, store, key, data)
 		}
 		if err != nil {
-			_ = store.Delete(context.WithoutCancel(ctx), key) // a damaged hold would keep its source from deleting anything
+			_ = store.Delete(context.WithoutCancel(ctx), key) // else its source may delete nothing until the holder collects
 			return err
 		}
 	}
