@@ -320,3 +320,48 @@ func TestLagCountsNoOffsetThatARestoreHasLeftOut(t *testing.T) {
 		s.wantShareLag(5)
 	})
 }
+
+// Kafka's clients may have come to a topic only after the backup, so the backup cannot tell that nobody has an offset in it.
+func TestARestoredTopicIsNotDeletedAsInactive(t *testing.T) {
+	for name, before := range map[string]func(*kafkaSite){
+		"never used":        func(*kafkaSite) {},
+		"Pulsar's messages": func(s *kafkaSite) { s.publish(firstOfOrders, 0, 2) },
+	} {
+		for state, then := range map[string]func(*kafkaSite){"open": func(*kafkaSite) {}, "closed": (*kafkaSite).unload} {
+			inEachWay(t, name+"/"+state, func(s *kafkaSite, restore func(*kafkaSite, string) *kafkaSite) {
+				before(s)
+				id := s.backUp()
+				lost := s.produce(2, 5)
+				s = restore(s, id)
+				s.changes = append(s.changes, deletesInactiveTopics)
+				s.restart()
+				hangUp(s.subscribe(firstOfOrders, "reader"))
+				then(s)
+				brokertest.Elapse(3 * time.Hour)
+				if s.list(firstOfOrders) == nil {
+					s.t.Error("the partition is deleted")
+				}
+				s.produce(10, 20)
+				s.wantFrom(lost, numbers(10, 20))
+			})
+		}
+	}
+}
+
+func TestARestoredTopicWithoutOffsetsIsDeletedAsInactive(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, "source", &storetest.Store{})
+		s.publish(orders, 0, 2)
+		other := newSite(t, "other", s.objects, deletesInactiveTopics)
+		other.do(restoring(s.backUp(), "", ""))
+		brokertest.Elapse(3 * time.Hour)
+		if other.list(orders) != nil {
+			t.Error("the topic is still there")
+		}
+	})
+}
+
+func deletesInactiveTopics(o *brokertest.Options) {
+	o.Rules.DeleteInactive, o.Rules.InactiveCheck = true, check
+	o.Ledger.RetentionTime, o.Ledger.RetentionBytes = 0, 0
+}

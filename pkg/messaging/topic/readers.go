@@ -68,7 +68,13 @@ func (t *Topic) InUse() bool {
 // isReadByOffset reports that somebody may have an offset in the topic. Kafka's clients can store one anywhere, as Flink and
 // Spark do. If the topic were deleted and made again, that offset would name another message.
 func (t *Topic) isReadByOffset() bool {
-	return t.kafka != nil && (t.managed.OffsetsInUse() || t.kafka.HasGroups())
+	return t.kafka != nil && (t.mayHaveGivenOffsets() || t.kafka.HasGroups())
+}
+
+// mayHaveGivenOffsets is true of a restored topic too, to which Kafka's clients may have come after the backup. A cluster that
+// serves none of them deletes such a topic like any other.
+func (t *Topic) mayHaveGivenOffsets() bool {
+	return t.managed.OffsetsInUse() || t.managed.AfterGaps() > 0 && (t.opts.Offsets || t.hasOffsets())
 }
 
 // longestBacklog finds the durable subscription or the group whose backlog begins first. That backlog is both the largest and the

@@ -161,7 +161,7 @@ func (t *Topic) beginSummary() {
 		s.TrimDue = due.UnixMilli()
 	}
 	t.summarizeOffload(s)
-	s.ReadByOffset, s.Kafka = m.OffsetsInUse(), t.kafka.Summary()
+	s.ReadByOffset, s.Kafka = t.mayHaveGivenOffsets(), t.kafka.Summary()
 	if t.env.Groups != nil {
 		s.Kafka.TopicID = t.env.Groups.TopicID()
 	}
