@@ -56,7 +56,12 @@ func (w *world) takeBackup() (id string) {
 
 // loseAllDisks restores a backup that has everything, so readers are owed the same afterwards. Open transactions are aborted.
 func (w *world) loseAllDisks() {
-	id := w.takeBackup()
+	var id string
+	if w.kafka != nil && w.oneIn(2) {
+		id = w.getAheadOfBackup(pick(w, w.topics...))
+	} else {
+		id = w.takeBackup()
+	}
 	w.note("lose all disks, and restore %s", id)
 	w.client.Kill()
 	ctx, cancel := context.WithTimeout(w.ctx(), time.Minute)
@@ -68,6 +73,34 @@ func (w *world) loseAllDisks() {
 	w.runJob(backup.Request{Kind: backup.Verify, Backup: id})
 	w.runJob(backup.Request{Kind: backup.Restore, Backup: id})
 	w.pause(time.Second)
+}
+
+// getAheadOfBackup returns a backup that lacks some records, which a reader that stores its own offsets may have got. Nobody is
+// owed those afterwards, and their offsets stay taken.
+func (w *world) getAheadOfBackup(t *topic) (id string) {
+	c := w.dialKafka()
+	for _, p := range t.partitions {
+		w.openPartition(c, p) // older messages get their offsets before the backup
+	}
+	hangUp(c.Conn)
+	id = w.takeBackup()
+	var saved []int
+	for _, p := range t.partitions {
+		saved = append(saved, len(p.records))
+		w.produceByKafka(p, nil, nil)
+	}
+	for _, r := range t.readers {
+		if r.kind == ownOffsets {
+			w.readByKafka(t, r)
+		}
+	}
+	for i, p := range t.partitions {
+		p.records = p.records[:saved[i]]
+		for _, r := range t.readers {
+			r.places[i].next = min(r.places[i].next, saved[i])
+		}
+	}
+	return id
 }
 
 // breakWithFaultyStore is a break in which a third of the requests to the store go wrong.
