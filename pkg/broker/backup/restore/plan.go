@@ -109,6 +109,11 @@ func New(in *Input) (*Plan, error) {
 	if p.scope.whole() {
 		p.Txns = append(p.Txns, metadata.Txn{}.Then(metadata.Put(wholeDoneKey, []byte(in.Backup.ID))))
 	}
+	p.addNotes()
+	return &p.Plan, nil
+}
+
+func (p *planner) addNotes() {
 	if len(p.before) > 0 {
 		p.Notes = append(p.Notes, "These were restored from this backup before, and were left as they are now: "+some(p.before)+".")
 	}
@@ -119,7 +124,6 @@ func New(in *Input) (*Plan, error) {
 		p.Notes = append(p.Notes, "Geo-replication was on in the backup, and is off here. What had not been sent is not sent.")
 	}
 	p.noteShareConfigs()
-	return &p.Plan, nil
 }
 
 // some names the first few.
