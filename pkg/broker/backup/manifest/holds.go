@@ -3,6 +3,8 @@ package manifest
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
+	"slices"
 	"strings"
 
 	"geminga/pkg/messaging/archive"
@@ -20,14 +22,32 @@ type Hold struct {
 	Holder string `json:"holder"`
 }
 
-// ListHolds returns all holds in a store.
-func ListHolds(ctx context.Context, store objectstore.Store) (holds []Hold, _ error) {
+// ListHolds returns all holds in a store. A listing takes time, and can miss both a hold and the one that replaces it meanwhile.
+// So the result is that of two listings in a row which agree.
+func ListHolds(ctx context.Context, store objectstore.Store) ([]Hold, error) {
+	const attempts = 10
+	before, err := listHoldsOnce(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	for range attempts {
+		holds, err := listHoldsOnce(ctx, store)
+		if err != nil || slices.Equal(holds, before) {
+			return holds, err
+		}
+		before = holds
+	}
+	return nil, fmt.Errorf("the holds in the store have changed between each of %d listings", attempts+1)
+}
+
+func listHoldsOnce(ctx context.Context, store objectstore.Store) (holds []Hold, _ error) {
 	objects, err := store.List(ctx, holdsPrefix)
 	for _, o := range objects {
 		if names := strings.Split(o.Key, "/"); len(names) == 4 && !strings.Contains(names[3], ".") { // else a temporary file
 			holds = append(holds, Hold{o.Key, names[1], names[2]})
 		}
 	}
+	slices.SortFunc(holds, func(a, b Hold) int { return strings.Compare(a.Key, b.Key) })
 	return holds, err
 }
 
