@@ -125,3 +125,21 @@ func TestBacklogCacheCanBeTurnedOff(t *testing.T) {
 		t.Errorf("%.0f bytes have come from the cache", hits)
 	}
 }
+
+func TestWritesAreNotCopiedForReaderThatKeepsUp(t *testing.T) {
+	t.Parallel()
+	const topic = "followed"
+	s := standaloneForGroups(t)
+	s.createTopic(topic)
+	producer := s.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+	reader := s.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
+	// Starting up may count as being behind, so it takes a while until a series of writes is not stored.
+	testkit.AwaitTrue(t, "writes that pass the cache", func() bool {
+		before := testkit.MetricSum(t, s.brokers[0], "geminga_broker_backlog_cache_io_bytes_total")
+		for range 10 {
+			testkit.AllSucceed(t, producer.ProduceSync(s.ctx(), &kgo.Record{Topic: topic, Value: backlogValue("a", 0)}).FirstErr())
+			testkit.AllSucceed(t, reader.PollFetches(s.ctx()).Err())
+		}
+		return testkit.MetricSum(t, s.brokers[0], "geminga_broker_backlog_cache_io_bytes_total") == before
+	})
+}

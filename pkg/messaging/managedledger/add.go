@@ -186,8 +186,7 @@ func (a *appender) complete(last ledger.EntryID) {
 		size += int64(len(op.Payload.Data))
 	}
 	if entries := len(a.batch); entries > 0 {
-		a.cacheBatch(first)
-		if a.list.info.OffsetsInUse() { // Kafka's consumers come and go without a cursor, so nothing says who will read these
+		if keepUp := a.cacheBatch(first); !keepUp && a.list.info.OffsetsInUse() {
 			a.shared.Backlog.Written(ledger.Position{Ledger: w.ref.ID, Entry: first}, a.batch)
 		}
 		clear(a.batch)
@@ -202,11 +201,12 @@ func (a *appender) complete(last ledger.EntryID) {
 	a.cursors.WakeAll()
 }
 
-// cacheBatch caches the entries that are being completed, if the log has readers.
-func (a *appender) cacheBatch(first ledger.EntryID) {
+// cacheBatch caches the entries that are being completed, if the log has readers. It reports that some are reading now, and
+// that the entry cache has all they want. Otherwise the entries become a backlog.
+func (a *appender) cacheBatch(first ledger.EntryID) (keepUp bool) {
 	cache, lastView := a.env.Cache, a.shared.LastView.Load()
 	if cache == nil || a.cursors.CountOpen() == 0 && lastView < 0 {
-		return
+		return false
 	}
 	horizon := cache.ExpiryHorizon()
 	readers := a.cursors.ActiveSince(horizon)
@@ -216,6 +216,7 @@ func (a *appender) cacheBatch(first ledger.EntryID) {
 	if readers > 0 || a.cursors.CountOpen() > 0 {
 		cache.Insert(a.env.Executor, a.current.ref.ID, first, a.batch, readers)
 	}
+	return readers > 0 && a.shared.LastMiss.Load() < int64(horizon)
 }
 
 // notifyListener calls Listener.Completed for the ops before end. The listener may call Add, which may reallocate the ring.

@@ -74,6 +74,7 @@ func newManagedLedger(env Env, opts Options, log *slog.Logger, stored storedLog)
 	m.shared.Archive, m.shared.RestoredThrough = env.Archive, info.RestoredThrough()
 	m.shared.Backlog = env.Backlog.NewLog()
 	m.shared.LastView.Store(math.MinInt64)
+	m.shared.LastMiss.Store(math.MinInt64)
 	m.shared.Compacted.Store(info.Compacted)
 	m.cursors = cursor.NewSet(m.cursorEnv(), stored.cursors)
 	m.list = ledgerList{

@@ -37,8 +37,13 @@ func (b *Block) Lend(used int) {
 		}
 	}
 	b.lent = true
-	clear(b.held[:])
 	_ = lend(b.data) // NewPool has seen it work, and a failure only keeps the memory from others
+	for page, held := range b.held {
+		if held { // lending has made the page look unused, so the kernel would take it before colder ones
+			atomic.LoadUint64(&b.words(page)[0])
+		}
+	}
+	clear(b.held[:])
 }
 
 // Hold takes bytes back until the next Lend. It reports false if the kernel has taken any of them.

@@ -272,6 +272,20 @@ func TestShortWritesWaitForTheirFirstReader(t *testing.T) {
 	tp.expect(t, 1, 0, 2000, 1080)
 }
 
+func TestOnlyWhatPrecedesLongStretchIsMissing(t *testing.T) {
+	c := newCache(t, Options{Bytes: 4 * blockSize})
+	tp := newTopic(c, 1, batchSize)
+	tp.put(written, 1, 100, 2)
+	tp.put(written, 1, 252, 20)
+	for _, m := range []struct{ first, count, want int }{
+		{0, 1000, 252}, {251, 1000, 1}, {0, 200, 200}, {200, 57, 52}, {272, 1000, 1000}, {260, 1000, 1000},
+	} {
+		if got := tp.Missing(span(1, m.first, m.count)); got != m.want {
+			t.Errorf("%d of %d entries from %d on are missing, want %d", got, m.count, m.first, m.want)
+		}
+	}
+}
+
 func TestCacheShrinksWithAvailableMemory(t *testing.T) {
 	available := int64(20 * blockSize)
 	c := newCache(t, Options{Bytes: 100 * blockSize, Available: func() int64 { return available }})

@@ -15,6 +15,8 @@ type pageKey struct {
 	number int64
 }
 
+func (k pageKey) start() ledger.EntryID { return ledger.EntryID(k.number * pageEntries) }
+
 func pageOf(p ledger.Position) (key pageKey, index int) {
 	return pageKey{p.Ledger, int64(p.Entry) / pageEntries}, int(p.Entry % pageEntries)
 }

@@ -65,6 +65,36 @@ func (l *Log) lookup(out []ledger.Entry, want entrycache.Span) (_ []ledger.Entry
 	return out, size, c.pinned > c.pinLimit()
 }
 
+// Missing returns how many entries of a span, and at least one, come before a long stretch that the cache has. Short stretches
+// count as missing, since reading around them would cost more than reading them.
+func (l *Log) Missing(want entrycache.Span) int {
+	if l == nil {
+		return want.Max.Entries
+	}
+	l.cache.mu.Lock()
+	defer l.cache.mu.Unlock()
+	end := want.First + ledger.EntryID(want.Max.Entries)
+	var from, to ledger.EntryID // the stretch
+	size := 0
+	for key, _ := pageOf(ledger.Position{Ledger: want.Ledger, Entry: want.First}); key.start() < end; key.number++ {
+		for _, r := range l.pages[key] {
+			first := key.start() + ledger.EntryID(r.first)
+			if first <= want.First {
+				continue
+			}
+			if first != to {
+				from, size = first, 0
+			}
+			to = key.start() + ledger.EntryID(r.end)
+			size += int(r.size)
+			if size >= longRun {
+				return int(min(from, end) - want.First)
+			}
+		}
+	}
+	return want.Max.Entries
+}
+
 // hold pins the block of a run, or evicts it if the kernel has taken a part of the run.
 func (c *Cache) hold(b *block, r run, now time.Time) bool {
 	c.pin(b)

@@ -28,6 +28,7 @@ type Log struct {
 	Compacted atomic.Pointer[ledgerlist.Compacted]
 	ReadLimit atomic.Pointer[ledger.Position] // nil: none
 	LastView  atomic.Int64                    // time of the last View, by the cache's clock
+	LastMiss  atomic.Int64                    // when the entry cache last lacked what a reader wanted, by the same clock
 	stats     readStats
 }
 
@@ -50,6 +51,7 @@ func (l *Log) Lookup(out []ledger.Entry, want entrycache.Span) []ledger.Entry {
 		if more := l.EntryCache.Lookup(out, want); len(more) > len(out) {
 			return more
 		}
+		l.LastMiss.Store(int64(l.EntryCache.Now()))
 	}
 	return l.Backlog.Lookup(out, want)
 }
@@ -88,13 +90,24 @@ func (l *Log) Fetch(s Snapshot, want entrycache.Span, done func([]ledger.Entry, 
 	})
 }
 
-// FetchAndKeep is Fetch for entries that are likely to be read again. The Archive has a cache of its own.
+// FetchAndKeep is Fetch for entries that are likely to be read again. It asks the bookies only for what the backlog cache
+// lacks. The Archive has a cache of its own.
 func (l *Log) FetchAndKeep(s Snapshot, want entrycache.Span, done func([]ledger.Entry, error)) {
-	l.Fetch(s, want, func(entries []ledger.Entry, err error) {
-		if err == nil && !s.StoreOnly(entries[0].Position) {
-			l.Backlog.Fetched(entries)
+	if s.StoreOnly(ledger.Position{Ledger: want.Ledger, Entry: want.First}) {
+		l.Fetch(s, want, done)
+		return
+	}
+	missing := want
+	missing.Max.Entries = l.Backlog.Missing(want)
+	l.Fetch(s, missing, func(entries []ledger.Entry, err error) {
+		if err != nil {
+			done(entries, err)
+			return
 		}
-		done(entries, err)
+		l.Backlog.Fetched(entries)
+		rest := entrycache.Span{Ledger: want.Ledger, First: want.First + ledger.EntryID(len(entries)), StrictBytes: true}
+		rest.Max = ledger.Limits{Entries: want.Max.Entries - len(entries), Bytes: want.Max.Bytes - int(PayloadBytes(entries))}
+		done(l.Backlog.Lookup(entries, rest), nil)
 	})
 }
 
