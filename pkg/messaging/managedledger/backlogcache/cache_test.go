@@ -278,7 +278,7 @@ func TestOnlyWhatPrecedesLongStretchIsMissing(t *testing.T) {
 	tp.put(written, 1, 100, 2)
 	tp.put(written, 1, 252, 20)
 	for _, m := range []struct{ first, count, want int }{
-		{0, 1000, 252}, {251, 1000, 1}, {0, 200, 200}, {200, 57, 52}, {272, 1000, 1000}, {260, 1000, 1000},
+		{0, 1000, 252}, {251, 1000, 1}, {0, 200, 200}, {200, 57, 52}, {272, 1000, 1000}, {265, 1000, 1000},
 	} {
 		if got := tp.Missing(span(1, m.first, m.count)); got != m.want {
 			t.Errorf("%d of %d entries from %d on are missing, want %d", got, m.count, m.first, m.want)
