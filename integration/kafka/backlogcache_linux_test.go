@@ -15,7 +15,11 @@ import (
 	"geminga/integration/internal/testkit"
 )
 
-const backlogRecords, backlogRecordBytes = 2000, 8000
+const (
+	backlogRecords     = 2000
+	backlogRecordBytes = 8000
+	mostOfBacklog      = backlogRecords * backlogRecordBytes * 3 / 4
+)
 
 func backlogValue(generation string, offset int64) []byte {
 	return bytes.Repeat(fmt.Appendf(nil, "%s%07d", generation, offset), backlogRecordBytes/8)
@@ -63,25 +67,29 @@ func (s *groupSite) readBacklogWithPulsar(topic, generation string) {
 	}
 }
 
-// backlogCacheHits returns the bytes that read has had from the backlog cache.
-func (s *groupSite) backlogCacheHits(read func()) float64 {
-	hits := func() float64 {
-		for line := range strings.Lines(testkit.ScrapeText(s.t, s.brokers[0])) {
-			if value, ok := strings.CutPrefix(line, `geminga_broker_backlog_cache_io_bytes_total{operation="hit"} `); ok {
-				return testkit.Must[float64](s.t)(strconv.ParseFloat(strings.TrimSpace(value), 64))
-			}
+func (s *groupSite) backlogCacheBytes(operation string) float64 {
+	for line := range strings.Lines(testkit.ScrapeText(s.t, s.brokers[0])) {
+		if value, ok := strings.CutPrefix(line, `geminga_broker_backlog_cache_io_bytes_total{operation="`+operation+`"} `); ok {
+			return testkit.Must[float64](s.t)(strconv.ParseFloat(strings.TrimSpace(value), 64))
 		}
-		s.t.Fatal("the metric is missing")
-		return 0
 	}
-	before := hits()
+	s.t.Fatal("the metric is missing")
+	return 0
+}
+
+// expectHits wants most of a backlog to come from the cache, unless the kernel has taken some of that.
+func (s *groupSite) expectHits(reader string, read func()) {
+	s.t.Helper()
+	before := s.backlogCacheBytes("hit")
 	read()
-	return hits() - before
+	if hits := s.backlogCacheBytes("hit") - before; hits < mostOfBacklog && s.backlogCacheBytes("reclaimed") == 0 {
+		s.t.Errorf("%s has had %.0f bytes from the cache", reader, hits)
+	}
 }
 
 func TestBacklogIsReadFromFreeMemoryAndLeavesItWithItsTopic(t *testing.T) {
 	t.Parallel()
-	const topic, most = "backlog", backlogRecords * backlogRecordBytes * 3 / 4
+	const topic = "backlog"
 	s := standaloneForGroups(t, "managedLedgerCacheSizeMB=1", "managedLedgerMaxEntriesPerLedger=50",
 		"managedLedgerMinLedgerRolloverTimeMinutes=0")
 	broker := s.brokers[0]
@@ -89,25 +97,20 @@ func TestBacklogIsReadFromFreeMemoryAndLeavesItWithItsTopic(t *testing.T) {
 	read := func() { s.readBacklog(topic, "a", 0) }
 	testkit.Must[kadm.CreateTopicResponse](t)(s.admin().CreateTopic(s.ctx(), 1, 1, nil, topic))
 	s.writeBacklog(topic, "a")
-	if hits := s.backlogCacheHits(read); hits < most {
-		t.Errorf("the first reader has had %.0f bytes from the cache", hits)
-	}
-	if hits := s.backlogCacheHits(func() { s.readBacklogWithPulsar(topic, "a") }); hits < most {
-		t.Errorf("Pulsar's reader has had %.0f bytes from the cache", hits)
-	}
+	s.expectHits("the first reader", read)
+	s.expectHits("Pulsar's reader", func() { s.readBacklogWithPulsar(topic, "a") })
 
 	broker.Kill()
 	testkit.Restart(testkit.Deadline(t, time.Minute), t, broker)
 	read()
-	if hits := s.backlogCacheHits(read); hits < most {
-		t.Errorf("the second reader after a kill has had %.0f bytes from the cache", hits)
-	}
+	read()
+	s.expectHits("the third reader after a kill", read)
 
 	var deleted kadm.Offsets
 	deleted.Add(kadm.Offset{Topic: topic, At: backlogRecords - 10})
 	testkit.AllSucceed(t, testkit.Must[kadm.DeleteRecordsResponses](t)(s.admin().DeleteRecords(s.ctx(), deleted)).Error())
 	s.readBacklog(topic, "a", backlogRecords-10)
-	testkit.AwaitTrue(t, "a cache without the deleted ledgers", func() bool { return usage() < most })
+	testkit.AwaitTrue(t, "a cache without the deleted ledgers", func() bool { return usage() < mostOfBacklog })
 
 	testkit.MustAdmin(t, broker, "DELETE", "persistent/public/default/"+topic+"/partitions?force=true", "")
 	testkit.AwaitTrue(t, "an empty cache", func() bool { return usage() == 0 })
@@ -121,7 +124,8 @@ func TestBacklogCacheCanBeTurnedOff(t *testing.T) {
 	s := standaloneForGroups(t, "backlogCacheSizeMB=0")
 	s.createTopic("uncached")
 	s.writeBacklog("uncached", "a")
-	if hits := s.backlogCacheHits(func() { s.readBacklog("uncached", "a", 0) }); hits != 0 {
+	s.readBacklog("uncached", "a", 0)
+	if hits := s.backlogCacheBytes("hit"); hits != 0 {
 		t.Errorf("%.0f bytes have come from the cache", hits)
 	}
 }

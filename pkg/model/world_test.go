@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/messaging/managedledger/backlogcache"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/offload"
+	"geminga/pkg/sys/sparemem"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
@@ -136,7 +137,9 @@ func (w *world) start(listener bool) {
 		o.Standalone, o.Transactions.Enabled, o.Cache.CopyEntries = true, true, true
 		if w.backlogCache {
 			o.Cache.Bytes = 1 // or it would have most entries first
-			o.BacklogCache = backlogcache.Options{Bytes: 16 << 20, MeanRun: 1, Available: func() int64 { return 1 << 30 }}
+			o.BacklogCache = backlogcache.Options{Bytes: 16 << 20, MeanRun: 1, Look: func() sparemem.Memory {
+				return sparemem.Memory{Available: 1 << 30}
+			}}
 		}
 		o.Schemas.Registry.Enabled, o.Schemas.Registry.Namespace = w.typed, namespace
 		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime, o.Ledger.RetentionCheckInterval = 3, time.Nanosecond, check

@@ -38,7 +38,7 @@ func (c *Config) registerStorage(s *settings.Set) {
 	s.Int(&c.cacheMB, "managedLedgerCacheSizeMB", 256, settings.Range{Min: 1, Max: 1 << 20},
 		"MiB of the entry cache of the broker").In("MiB")
 	s.Int(&c.backlogCacheMB, "backlogCacheSizeMB", 65536, settings.Range{Min: 0, Max: 1 << 20},
-		"most MiB of the backlog cache, which uses up to half of the free memory and lets the kernel take it back; 0: none").In("MiB")
+		"most MiB of the backlog cache, which uses up to half of the free memory and gives it up when others need it; 0: none").In("MiB")
 	s.Bool(&c.cacheCopy, "managedLedgerCacheCopyEntries", false,
 		"copy entries into the cache instead of keeping their receive buffers").Dynamic()
 }

@@ -5,12 +5,33 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// OccupyMemory takes all but so many bytes of the machine's available memory, which is what the page cache could have had.
+// OccupyMemory takes all but so many bytes of the machine's available memory, which is what the page cache could have had. It
+// does so again and again, because a broker gives up its backlog cache in answer.
 func OccupyMemory(leave int) (release func(), _ error) {
+	var parts []func()
+	release = func() {
+		for _, releasePart := range parts {
+			releasePart()
+		}
+	}
+	for range 6 {
+		part, err := occupyOnce(leave)
+		if err != nil {
+			release()
+			return nil, err
+		}
+		parts = append(parts, part)
+		time.Sleep(2 * time.Second)
+	}
+	return release, nil
+}
+
+func occupyOnce(leave int) (release func(), _ error) {
 	info, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
 		return nil, err

@@ -126,12 +126,12 @@ func messageColumns() []series.Column[snapshot] {
 func backlogCacheColumns() []series.Column[snapshot] {
 	return []series.Column[snapshot]{
 		series.UpDown("geminga.broker.backlog_cache.usage", "By",
-			"Size of the backlog cache. It includes what the kernel has taken back and no reader has missed yet.",
+			"Size of the backlog cache, in whole blocks. It includes blocks that the kernel has taken, until the broker notices.",
 			func(r *snapshot) int64 { return r.backlog.Bytes }),
 		series.UpDown("geminga.broker.backlog_cache.limit", "By", "Size up to which the backlog cache may grow now; 0: there is none.",
 			func(r *snapshot) int64 { return r.backlog.MaxBytes }),
 		series.Counter("geminga.broker.backlog_cache.io", "By",
-			"Bytes that were stored in the backlog cache, read from it (hit), or found to be reclaimed by the kernel.",
+			"Bytes that were put into the backlog cache (stored), read from it (hit), or taken by the kernel (reclaimed).",
 			func(r *snapshot) int64 { return r.backlog.StoredBytes }).With("operation", "stored"),
 		series.Also("hit", func(r *snapshot) int64 { return r.backlog.HitBytes }),
 		series.Also("reclaimed", func(r *snapshot) int64 { return r.backlog.ReclaimedBytes }),

@@ -5,21 +5,29 @@ import (
 	"testing/fstest"
 )
 
-func TestAvailableIsTheLeastOfMachineAndControlGroups(t *testing.T) {
-	const machine = 8 << 30
+func TestMemoryIsTheLeastOfMachineAndControlGroups(t *testing.T) {
+	type files = map[string]string
+	machine := Memory{8 << 30, 8 << 30}
 	for name, c := range map[string]struct {
 		groups string
-		files  map[string]string
-		want   int64
+		files  files
+		want   Memory
 	}{
-		"no groups": {want: machine},
-		"no limit":  {"0::/a\n", map[string]string{"a/memory.max": "max\n"}, machine},
-		"container": {"0::/\n", map[string]string{"memory.max": "1000\n"}, 1000},
-		"parent":    {"0::/a/b\n", map[string]string{"a/b/memory.max": "max\n", "a/memory.max": "2000\n"}, 2000},
-		"throttled": {"0::/a\n", map[string]string{"a/memory.max": "2000\n", "a/memory.high": "1500\n"}, 1500},
-		"version 1": {"5:cpu:/x\n4:memory:/docker/x\n", map[string]string{"memory/memory.limit_in_bytes": "3000\n"}, 3000},
+		"no groups":     {want: machine},
+		"no limit":      {"0::/a\n", files{"a/memory.max": "max\n", "a/memory.current": "5\n"}, machine},
+		"container":     {"0::/\n", files{"memory.max": "1000\n", "memory.current": "300\n"}, Memory{1000, 700}},
+		"unknown usage": {"0::/\n", files{"memory.max": "1000\n"}, Memory{1000, 0}},
+		"parent": {
+			"0::/a/b\n", files{"a/b/memory.max": "900", "a/b/memory.current": "1", "a/memory.max": "2000", "a/memory.current": "1900"},
+			Memory{900, 100},
+		},
+		"throttled": {"0::/a\n", files{"a/memory.max": "2000", "a/memory.high": "1500", "a/memory.current": "1600"}, Memory{1500, 0}},
+		"version 1": {
+			"5:cpu:/x\n4:memory:/docker/x\n", files{"memory/memory.limit_in_bytes": "3000", "memory/memory.usage_in_bytes": "1000"},
+			Memory{3000, 2000},
+		},
 		"version 1 without a limit": {
-			"4:memory:/\n", map[string]string{"memory/memory.limit_in_bytes": "9223372036854771712\n"}, machine,
+			"4:memory:/\n", files{"memory/memory.limit_in_bytes": "9223372036854771712", "memory/memory.usage_in_bytes": "1"}, machine,
 		},
 	} {
 		root := fstest.MapFS{
@@ -29,11 +37,11 @@ func TestAvailableIsTheLeastOfMachineAndControlGroups(t *testing.T) {
 		for file, text := range c.files {
 			root["sys/fs/cgroup/"+file] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := availableIn(root); got != c.want {
-			t.Errorf("%s: %d, want %d", name, got, c.want)
+		if got := lookIn(root); got != c.want {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}
-	if got := availableIn(fstest.MapFS{}); got != 0 {
-		t.Errorf("without /proc: %d", got)
+	if got := lookIn(fstest.MapFS{}); got != (Memory{}) {
+		t.Errorf("without /proc: %+v", got)
 	}
 }

@@ -66,6 +66,9 @@ func (b *Block) Hold(from, to int) bool {
 	return true
 }
 
+// Taken reports that the first page is gone, as far as the kernel tells. Unlike Hold, it does not make the block look used.
+func (b *Block) Taken() bool { return b.lent && !resident(b.data[:pageSize]) }
+
 // unheldWitness returns nil for a page that is held already, or that loses nothing if it is taken.
 func (b *Block) unheldWitness(page int) *uint64 {
 	if b.held[page] || b.witness[page] == onlyZeros {

@@ -71,7 +71,7 @@ func TestKernelTakesLentBlock(t *testing.T) {
 		if err := pageOut(b.Bytes()); err != nil {
 			t.Skip(err)
 		}
-		if !b.Hold(0, BlockSize) {
+		if b.Taken() && !b.Hold(0, BlockSize) {
 			return
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -43,5 +44,12 @@ func mapRegion(size int) ([]byte, error) {
 func unmapRegion(region []byte) { _ = unix.Munmap(region) }
 
 func lend(memory []byte) error { return unix.Madvise(memory, unix.MADV_FREE) }
+
+func resident(page []byte) bool {
+	var state byte
+	//nolint:gosec // the call writes one byte
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&page[0])), 1, uintptr(unsafe.Pointer(&state)))
+	return errno != 0 || state&1 != 0
+}
 
 func discard(memory []byte) { _ = unix.Madvise(memory, unix.MADV_DONTNEED) }

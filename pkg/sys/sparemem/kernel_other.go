@@ -14,4 +14,6 @@ func unmapRegion([]byte) {}
 
 func lend([]byte) error { return errNotLinux }
 
+func resident([]byte) bool { return true }
+
 func discard([]byte) {}

@@ -70,19 +70,16 @@ func (c *Cache) unpin(b *block) {
 		return
 	}
 	c.pinned--
-	switch {
-	case c.closed:
+	if c.closed {
 		c.unmapIfDone()
-	case b.runs == 0:
-		c.leaveUsed(b)
-		c.lend(b)
+		return
+	}
+	if b.runs == 0 {
 		c.addEmpty(b)
-	default:
-		// The readers of other partitions will soon want the same block, and lending it costs a system call.
-		b.inIdle = c.idle.PushBack(b)
-		if c.idle.Len() > c.pinLimit()/4 {
-			c.lend(first(&c.idle))
-		}
+	}
+	b.inIdle = c.idle.PushBack(b)
+	if c.idle.Len() > c.idleLimit {
+		c.lend(first(&c.idle))
 	}
 }
 
@@ -129,13 +126,9 @@ func (c *Cache) forget(b *block) {
 		return
 	}
 	c.leaveUsed(b)
-	if b.refs.Load() > 0 {
-		return
+	if b.refs.Load() == 0 {
+		c.addEmpty(b)
 	}
-	if b.inIdle != nil {
-		c.lend(b)
-	}
-	c.addEmpty(b)
 }
 
 // evict takes the runs of b out of all indexes.
@@ -145,6 +138,15 @@ func (c *Cache) evict(b *block) {
 			l.remove(o.page, func(r run) bool { return r.block == b.number })
 		}
 	}
+}
+
+// evictTaken evicts a block of which the kernel has taken a page.
+func (c *Cache) evictTaken(b *block, now time.Time) {
+	if now.Sub(b.usedAt) < shortLife {
+		c.pausedUntil = now.Add(writePause)
+	}
+	c.stats.ReclaimedBytes += sparemem.BlockSize
+	c.evict(b)
 }
 
 // reserve returns a pinned block with room for size bytes at an offset, or nil.

@@ -11,8 +11,16 @@ import (
 
 const (
 	// staleAfter is how long an unused block is safe from replays, and how long an empty one waits to be filled again.
-	staleAfter    = time.Minute
+	staleAfter = time.Minute
+	// keepFor is how long an unused block may stay unlent.
+	keepFor = 10 * time.Minute
+	// The memory is looked at often while the kernel cannot take all of the cache.
+	watchInterval = 500 * time.Millisecond
 	sweepInterval = 5 * time.Second
+	// If the kernel takes a block that was used less than shortLife ago, copies are lost before they pay. Writes are then not
+	// stored for writePause.
+	shortLife  = 2 * time.Minute
+	writePause = 30 * time.Minute
 	// mostPinned is how many blocks readers may keep from the kernel, if that is no more than an eighth of the cache.
 	mostPinned = 128
 )
@@ -24,8 +32,8 @@ type Options struct {
 	// MeanRun is how many bytes must be stored at a time, on average. It keeps the index, which the kernel cannot take, at about
 	// a hundredth of the cache. The default is 4 KiB.
 	MeanRun int
-	// Available replaces sparemem.Available.
-	Available func() int64
+	// Look replaces sparemem.Look.
+	Look func() sparemem.Memory
 }
 
 // Stats is the state of a Cache, and its counts since the start.
@@ -33,27 +41,29 @@ type Stats struct {
 	Bytes, MaxBytes int64
 	StoredBytes     int64
 	HitBytes        int64
-	ReclaimedBytes  int64 // blocks in which a reader found that the kernel had taken a page
+	ReclaimedBytes  int64 // blocks of which the kernel was found to have taken a page
 }
 
 // Cache is the backlog cache of a broker. A nil Cache stores nothing.
 type Cache struct {
 	opts Options
 
-	mu        sync.Mutex
-	pool      *sparemem.Pool
-	closed    bool
-	blocks    []*block
-	open      *block    // is being filled; it has a reference
-	used      list.List // the blocks that have entries, the least recently used first
-	idle      list.List // the blocks that have no reference and are not lent yet, the oldest first
-	empty     []*block  // they are lent; the oldest first
-	discarded []*block
-	limit     int // of blocks that are not empty or discarded
-	pinned    int // blocks that have references
-	logs      map[uint64]*Log
-	lastLog   uint64
-	stats     Stats
+	mu          sync.Mutex
+	pool        *sparemem.Pool
+	closed      bool
+	blocks      []*block
+	open        *block    // is being filled; it has a reference
+	used        list.List // the blocks that have entries, the least recently used first
+	idle        list.List // the blocks that have no reference and are not lent yet, the oldest first
+	empty       []*block  // they still have their memory; the oldest first
+	discarded   []*block
+	limit       int // of blocks that are not empty or discarded
+	idleLimit   int
+	pinned      int       // blocks that have references
+	pausedUntil time.Time // for writes
+	logs        map[uint64]*Log
+	lastLog     uint64
+	stats       Stats
 }
 
 // New returns nil if the options ask for no cache, and also an error if this machine cannot have one.
@@ -68,8 +78,8 @@ func New(o Options) (*Cache, error) {
 	if o.MeanRun == 0 {
 		o.MeanRun = 4 << 10
 	}
-	if o.Available == nil {
-		o.Available = sparemem.Available
+	if o.Look == nil {
+		o.Look = sparemem.Look
 	}
 	c := &Cache{opts: o, pool: pool, logs: map[uint64]*Log{}}
 	c.sweep()
@@ -81,40 +91,57 @@ func (c *Cache) Maintain(ctx context.Context) {
 	if c == nil {
 		return
 	}
-	ticker := time.NewTicker(sweepInterval)
-	defer ticker.Stop()
+	timer := time.NewTimer(sweepInterval)
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
-			c.sweep()
+		case <-timer.C:
+			timer.Reset(c.sweep())
 		}
 	}
 }
 
-func (c *Cache) sweep() {
-	limit := int(min(c.opts.Bytes, c.opts.Available()/2) / sparemem.BlockSize)
-	for c.sweepOne(limit) {
+// sweep returns when the next one is due.
+func (c *Cache) sweep() time.Duration {
+	c.follow(c.opts.Look())
+	for c.sweepOne() {
 	}
-}
-
-// sweepOne makes one system call at most, so that readers and writers do not wait long. It reports whether it did anything.
-func (c *Cache) sweepOne(limit int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.limit = limit
+	if c.idle.Len() > 0 {
+		return watchInterval
+	}
+	return sweepInterval
+}
+
+// follow sets the limits. Idle blocks are not free memory, so a third of that is a quarter of what there would be without them.
+func (c *Cache) follow(m sparemem.Memory) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.limit = int(min(c.opts.Bytes, m.Available/2) / sparemem.BlockSize)
+	c.idleLimit = max(c.pinLimit()/4, int(m.Free/3/sparemem.BlockSize))
+}
+
+// sweepOne works on one block at most, so that readers and writers do not wait long. It reports whether it did anything.
+func (c *Cache) sweepOne() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	switch {
 	case c.closed:
 		return false
-	case c.idle.Len() > 0 && time.Since(first(&c.idle).usedAt) >= sweepInterval:
+	case c.idle.Len() > c.idleLimit, c.idle.Len() > 0 && time.Since(first(&c.idle).usedAt) >= keepFor:
 		c.lend(first(&c.idle))
-	case len(c.empty) > 0 && (time.Since(c.empty[0].usedAt) >= staleAfter || c.filled()+len(c.empty) > limit):
+	case len(c.empty) > 0 && (time.Since(c.empty[0].usedAt) >= staleAfter || c.filled()+len(c.empty) > c.limit):
+		c.leaveIdle(c.empty[0])
 		c.empty[0].memory.Discard()
 		c.discarded = append(c.discarded, c.empty[0])
 		c.empty = c.empty[1:]
-	case c.used.Len() > limit:
+	case c.used.Len() > c.limit:
 		c.evict(first(&c.used))
+	case c.used.Len() > 0 && first(&c.used).memory.Taken():
+		c.evictTaken(first(&c.used), time.Now())
 	case c.open != nil && time.Since(c.open.usedAt) >= staleAfter:
 		c.closeOpen()
 	default:

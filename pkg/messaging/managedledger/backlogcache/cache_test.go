@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,8 +25,8 @@ const (
 
 func newCache(t *testing.T, o Options) *Cache {
 	t.Helper()
-	if o.Available == nil {
-		o.Available = func() int64 { return math.MaxInt64 }
+	if o.Look == nil {
+		o.Look = func() sparemem.Memory { return sparemem.Memory{Available: math.MaxInt64} }
 	}
 	c, err := New(o)
 	if err != nil {
@@ -68,6 +69,7 @@ func (tp topic) put(from source, id ledger.ID, first, count int) {
 	if from == written {
 		tp.Written(entries[0].Position, payloads)
 	} else {
+		tp.Fetched(entries)
 		tp.Fetched(entries)
 	}
 }
@@ -196,7 +198,9 @@ func TestRandomCallsNeverYieldWrongByte(t *testing.T) {
 	for seed := range uint64(6) {
 		bubble.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
-			c := newCache(t, Options{Bytes: blockSize << (1 + seed)})
+			c := newCache(t, Options{Bytes: blockSize << (1 + seed), Look: func() sparemem.Memory {
+				return sparemem.Memory{Available: math.MaxInt64, Free: r.Int64N(blockSize << (1 + seed))}
+			}})
 			topics := mixedTopics(c)
 			wander(t, c, topics, r, 800, func() {
 				time.Sleep(time.Duration(r.IntN(2000)) * time.Millisecond)
@@ -210,7 +214,7 @@ func TestRandomCallsNeverYieldWrongByte(t *testing.T) {
 			c.sweep()
 			time.Sleep(staleAfter)
 			c.sweep()
-			if len(c.discarded) != len(c.blocks) {
+			if len(c.discarded) != len(c.blocks) || c.idle.Len() > 0 {
 				t.Errorf("seed %d: %d of %d blocks were given up", seed, len(c.discarded), len(c.blocks))
 			}
 			total.HitBytes += c.Stats().HitBytes
@@ -259,7 +263,7 @@ func TestReplayPushesOutOnlyWhatIsStale(t *testing.T) {
 	})
 }
 
-func TestShortWritesWaitForTheirFirstReader(t *testing.T) {
+func TestShortWritesWaitForTheirReaders(t *testing.T) {
 	c := newCache(t, Options{Bytes: 4 * blockSize})
 	tp := newTopic(c, 1, 100)
 	for e := range 1000 {
@@ -288,7 +292,7 @@ func TestOnlyWhatPrecedesLongStretchIsMissing(t *testing.T) {
 
 func TestCacheShrinksWithAvailableMemory(t *testing.T) {
 	available := int64(20 * blockSize)
-	c := newCache(t, Options{Bytes: 100 * blockSize, Available: func() int64 { return available }})
+	c := newCache(t, Options{Bytes: 100 * blockSize, Look: func() sparemem.Memory { return sparemem.Memory{Available: available} }})
 	tp := newTopic(c, 1, batchSize)
 	tp.put(written, 1, 0, 15*perBlock)
 	if s := c.Stats(); s.Bytes != 10*blockSize || s.MaxBytes != 10*blockSize || s.StoredBytes != 15*perBlock*batchSize {
@@ -302,6 +306,33 @@ func TestCacheShrinksWithAvailableMemory(t *testing.T) {
 	tp.expect(t, 1, 14*perBlock, perBlock, perBlock)
 }
 
+func TestBlocksAreLentWhenOthersTakeMemoryOrTimePasses(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var free atomic.Int64
+		free.Store(30 * blockSize)
+		c := newCache(t, Options{Bytes: 15 * blockSize, Look: func() sparemem.Memory {
+			return sparemem.Memory{Available: math.MaxInt64, Free: free.Load()}
+		}})
+		go c.Maintain(t.Context())
+		expectUnlent := func(after time.Duration, want int) {
+			t.Helper()
+			time.Sleep(after + time.Millisecond)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if c.idle.Len() != want {
+				t.Errorf("%d blocks are not lent, want %d", c.idle.Len(), want)
+			}
+		}
+		tp := newTopic(c, 1, batchSize)
+		tp.put(written, 1, 0, 14*perBlock)
+		expectUnlent(sweepInterval, 10)
+		free.Store(9 * blockSize)
+		expectUnlent(watchInterval, 3)
+		expectUnlent(keepFor, 0)
+		tp.expect(t, 1, 0, 14*perBlock, 14*perBlock)
+	})
+}
+
 func TestReclaimedEntriesMissAndAreStoredAgain(t *testing.T) {
 	c := newCache(t, Options{Bytes: 8 * blockSize})
 	tp := newTopic(c, 1, batchSize)
@@ -312,6 +343,51 @@ func TestReclaimedEntriesMissAndAreStoredAgain(t *testing.T) {
 	tp.expect(t, 1, 0, 3*perBlock, 3*perBlock)
 	if got := c.Stats().ReclaimedBytes; got != blockSize {
 		t.Errorf("%d bytes count as reclaimed", got)
+	}
+}
+
+func TestOneReplayStoresNothing(t *testing.T) {
+	c := newCache(t, Options{Bytes: 8 * blockSize})
+	tp := newTopic(c, 1, batchSize)
+	fetch := func(first, count int) {
+		var entries []ledger.Entry
+		for e := first; e < first+count; e++ {
+			p := ledger.Position{Ledger: 1, Entry: ledger.EntryID(e)}
+			entries = append(entries, ledger.Entry{Position: p, Payload: ledger.Payload{Data: tp.entry(p)}})
+		}
+		tp.Fetched(entries)
+	}
+	for _, probe := range []int{0, 150, 75} {
+		fetch(probe, 1)
+	}
+	for first := 1; first < 200; first += 20 {
+		fetch(first, 20)
+	}
+	if stored := c.Stats().StoredBytes; stored != 0 {
+		t.Errorf("%d bytes are stored", stored)
+	}
+	fetch(10, 50)
+	tp.expect(t, 1, 10, 100, 50)
+}
+
+func TestWritesPauseOnlyIfKernelTakesYoungBlocks(t *testing.T) {
+	for age, want := range map[time.Duration]int{shortLife - time.Second: 0, shortLife: 10} {
+		bubble.Test(t, func(t *testing.T) {
+			c := newCache(t, Options{Bytes: 8 * blockSize})
+			tp := newTopic(c, 1, batchSize)
+			tp.put(written, 1, 0, 3*perBlock)
+			time.Sleep(age)
+			c.reclaim(0)
+			c.sweep()
+			if got := c.Stats().ReclaimedBytes; got != blockSize {
+				t.Errorf("%d bytes count as reclaimed", got)
+			}
+			tp.put(written, 2, 0, 10)
+			tp.expect(t, 2, 0, 10, want)
+			time.Sleep(writePause)
+			tp.put(written, 3, 0, 10)
+			tp.expect(t, 3, 0, 10, 10)
+		})
 	}
 }
 

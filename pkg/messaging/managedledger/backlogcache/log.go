@@ -1,6 +1,7 @@
 package backlogcache
 
 import (
+	"maps"
 	"slices"
 	"sort"
 
@@ -28,14 +29,18 @@ type run struct {
 	first, end   uint16 // within the page
 }
 
+// extent is from the lowest entry of a ledger that was fetched to just after the highest.
+type extent struct{ first, end ledger.EntryID }
+
 // Log is the part of the cache that belongs to one open managed ledger. A nil Log stores nothing.
 type Log struct {
 	cache *Cache
 	id    uint64
 
 	// The cache's lock guards the rest.
-	pages  map[pageKey][]run // in order and without overlaps; nil after Close
-	credit int               // bytes by which earlier runs were longer than Options.MeanRun
+	pages   map[pageKey][]run // in order and without overlaps; nil after Close
+	fetches map[ledger.ID]extent
+	credit  int // bytes by which earlier runs were longer than Options.MeanRun
 }
 
 // NewLog returns an empty Log, which must be closed.
@@ -49,7 +54,7 @@ func (c *Cache) NewLog() *Log {
 		return nil
 	}
 	c.lastLog++
-	l := &Log{cache: c, id: c.lastLog, pages: map[pageKey][]run{}}
+	l := &Log{cache: c, id: c.lastLog, pages: map[pageKey][]run{}, fetches: map[ledger.ID]extent{}}
 	c.logs[l.id] = l
 	return l
 }
@@ -80,6 +85,7 @@ func (l *Log) Close() {
 }
 
 func (l *Log) drop(gone func(ledger.ID) bool) {
+	maps.DeleteFunc(l.fetches, func(id ledger.ID, _ extent) bool { return gone(id) })
 	for key := range l.pages {
 		if gone(key.ledger) {
 			l.remove(key, func(run) bool { return true })

@@ -7,7 +7,6 @@ import (
 	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/sharedbuf"
-	"geminga/pkg/sys/sparemem"
 )
 
 // Lookup appends the start of a span, retained for the caller. It stops at the first miss or limit.
@@ -102,9 +101,8 @@ func (c *Cache) hold(b *block, r run, now time.Time) bool {
 		c.touch(b, now)
 		return true
 	}
-	c.evict(b)
+	c.evictTaken(b, now)
 	c.unpin(b)
-	c.stats.ReclaimedBytes += sparemem.BlockSize
 	return false
 }
 

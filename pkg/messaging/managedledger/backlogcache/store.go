@@ -31,11 +31,30 @@ func (l *Log) Written(first ledger.Position, payloads []ledger.Payload) {
 	}
 }
 
-// Fetched stores copies of consecutive entries from a bookie, if there is room.
+// Fetched stores copies of consecutive entries from a bookie, if they have been fetched before and there is room. Most replays
+// happen once, and would pay for the copy without gaining from it.
 func (l *Log) Fetched(entries []ledger.Entry) {
-	if l != nil && len(entries) > 0 {
+	if l != nil && len(entries) > 0 && l.fetchedBefore(entries[0].Position, len(entries)) {
 		l.store(entries[0].Position, len(entries), func(i int) []byte { return entries[i].Payload.Data }, fetched)
 	}
+}
+
+// fetchedBefore notes a fetch, and guesses whether an earlier one had its first entry.
+func (l *Log) fetchedBefore(first ledger.Position, count int) bool {
+	l.cache.mu.Lock()
+	defer l.cache.mu.Unlock()
+	if l.pages == nil {
+		return false
+	}
+	was, known := l.fetches[first.Ledger]
+	now := extent{first.Entry, first.Entry + ledger.EntryID(count)}
+	if known {
+		now = extent{min(was.first, now.first), max(was.end, now.end)}
+	}
+	if count > 1 || first.Entry == was.end { // a search for an offset reads single entries all over a ledger
+		l.fetches[first.Ledger] = now
+	}
+	return was.first <= first.Entry && first.Entry < was.end
 }
 
 func (l *Log) store(first ledger.Position, count int, entry func(int) []byte, from source) {
@@ -61,7 +80,8 @@ func (l *Log) begin(key pageKey, index, count int, entry func(int) []byte, from 
 	r := run{first: uint16(index), end: uint16(index + count)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l.pages == nil {
+	now := time.Now()
+	if l.pages == nil || from == written && now.Before(c.pausedUntil) {
 		return nil, r
 	}
 	runs := l.pages[key]
@@ -85,7 +105,7 @@ func (l *Log) begin(key pageKey, index, count int, entry func(int) []byte, from 
 	if size > sparemem.BlockSize || l.credit+size < c.opts.MeanRun {
 		return nil, r
 	}
-	b, offset := c.reserve(size, from, time.Now())
+	b, offset := c.reserve(size, from, now)
 	if b != nil {
 		l.credit = min(l.credit+size-c.opts.MeanRun, mostCredit*c.opts.MeanRun)
 		r.block = b.number
