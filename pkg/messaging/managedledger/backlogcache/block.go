@@ -143,7 +143,7 @@ func (c *Cache) evict(b *block) {
 // evictTaken evicts a block of which the kernel has taken a page.
 func (c *Cache) evictTaken(b *block, now time.Time) {
 	if now.Sub(b.usedAt) < shortLife {
-		c.pausedUntil = now.Add(writePause)
+		c.shortUntil = now.Add(shortFor)
 	}
 	c.stats.ReclaimedBytes += sparemem.BlockSize
 	c.evict(b)
@@ -178,7 +178,11 @@ func (c *Cache) closeOpen() {
 
 // makeRoom reports whether one more block may be filled.
 func (c *Cache) makeRoom(from source, now time.Time) bool {
-	if c.filled() < c.limit {
+	limit := c.limit
+	if now.Before(c.shortUntil) {
+		limit = min(limit, c.idleLimit)
+	}
+	if c.filled() < limit {
 		return true
 	}
 	for e := c.used.Front(); e != nil; e = e.Next() {

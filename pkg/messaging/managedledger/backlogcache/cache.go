@@ -17,10 +17,10 @@ const (
 	// The memory is looked at often while the kernel cannot take all of the cache.
 	watchInterval = 500 * time.Millisecond
 	sweepInterval = 5 * time.Second
-	// If the kernel takes a block that was used less than shortLife ago, copies are lost before they pay. Writes are then not
-	// stored for writePause.
-	shortLife  = 2 * time.Minute
-	writePause = 30 * time.Minute
+	// If the kernel takes a block that was used less than shortLife ago, copies are lost before they pay. For shortFor, writes are
+	// then not stored, and replays only fill what need not be lent.
+	shortLife = 2 * time.Minute
+	shortFor  = 30 * time.Minute
 	// mostPinned is how many blocks readers may keep from the kernel, if that is no more than an eighth of the cache.
 	mostPinned = 128
 )
@@ -48,22 +48,22 @@ type Stats struct {
 type Cache struct {
 	opts Options
 
-	mu          sync.Mutex
-	pool        *sparemem.Pool
-	closed      bool
-	blocks      []*block
-	open        *block    // is being filled; it has a reference
-	used        list.List // the blocks that have entries, the least recently used first
-	idle        list.List // the blocks that have no reference and are not lent yet, the oldest first
-	empty       []*block  // they still have their memory; the oldest first
-	discarded   []*block
-	limit       int // of blocks that are not empty or discarded
-	idleLimit   int
-	pinned      int       // blocks that have references
-	pausedUntil time.Time // for writes
-	logs        map[uint64]*Log
-	lastLog     uint64
-	stats       Stats
+	mu         sync.Mutex
+	pool       *sparemem.Pool
+	closed     bool
+	blocks     []*block
+	open       *block    // is being filled; it has a reference
+	used       list.List // the blocks that have entries, the least recently used first
+	idle       list.List // the blocks that have no reference and are not lent yet, the oldest first
+	empty      []*block  // they still have their memory; the oldest first
+	discarded  []*block
+	limit      int // of blocks that are not empty or discarded
+	idleLimit  int
+	pinned     int       // blocks that have references
+	shortUntil time.Time // memory counts as short until then
+	logs       map[uint64]*Log
+	lastLog    uint64
+	stats      Stats
 }
 
 // New returns nil if the options ask for no cache, and also an error if this machine cannot have one.

@@ -339,6 +339,7 @@ func TestReclaimedEntriesMissAndAreStoredAgain(t *testing.T) {
 	tp.put(written, 1, 0, 3*perBlock)
 	c.reclaim(0)
 	tp.expect(t, 1, 0, 10, 0)
+	c.follow(sparemem.Memory{Available: math.MaxInt64, Free: math.MaxInt32})
 	tp.put(fetched, 1, 0, 2*perBlock)
 	tp.expect(t, 1, 0, 3*perBlock, 3*perBlock)
 	if got := c.Stats().ReclaimedBytes; got != blockSize {
@@ -370,7 +371,7 @@ func TestOneReplayStoresNothing(t *testing.T) {
 	tp.expect(t, 1, 10, 100, 50)
 }
 
-func TestWritesPauseOnlyIfKernelTakesYoungBlocks(t *testing.T) {
+func TestStoringPausesOnlyIfKernelTakesYoungBlocks(t *testing.T) {
 	for age, want := range map[time.Duration]int{shortLife - time.Second: 0, shortLife: 10} {
 		bubble.Test(t, func(t *testing.T) {
 			c := newCache(t, Options{Bytes: 8 * blockSize})
@@ -384,7 +385,9 @@ func TestWritesPauseOnlyIfKernelTakesYoungBlocks(t *testing.T) {
 			}
 			tp.put(written, 2, 0, 10)
 			tp.expect(t, 2, 0, 10, want)
-			time.Sleep(writePause)
+			tp.put(fetched, 4, 0, 3*perBlock)
+			tp.expect(t, 4, 2*perBlock, 10, want)
+			time.Sleep(shortFor)
 			tp.put(written, 3, 0, 10)
 			tp.expect(t, 3, 0, 10, 10)
 		})

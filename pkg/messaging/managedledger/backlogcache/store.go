@@ -81,7 +81,7 @@ func (l *Log) begin(key pageKey, index, count int, entry func(int) []byte, from 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	if l.pages == nil || from == written && now.Before(c.pausedUntil) {
+	if l.pages == nil || from == written && now.Before(c.shortUntil) {
 		return nil, r
 	}
 	runs := l.pages[key]
