@@ -2,6 +2,7 @@
 package host
 
 import (
+	"strings"
 	"sync"
 	"time"
 
@@ -23,15 +24,16 @@ func (u Usage) SystemShareSince(before Usage) float64 {
 
 // Meter adds up the usage of processes. One that has ended counts with its last reading. It is safe for concurrent use.
 type Meter struct {
-	mu       sync.Mutex
-	usage    map[int]Usage
-	switches map[int]uint64 // by thread
-	traffic  map[ends]traffic
+	mu        sync.Mutex
+	usage     map[int]Usage
+	switches  map[int]uint64        // by thread
+	compiling map[int]time.Duration // by thread
+	traffic   map[ends]traffic
 }
 
 // NewMeter watches the processes, which may be none.
 func NewMeter(pids ...int) *Meter {
-	m := &Meter{usage: map[int]Usage{}, switches: map[int]uint64{}, traffic: map[ends]traffic{}}
+	m := &Meter{usage: map[int]Usage{}, switches: map[int]uint64{}, compiling: map[int]time.Duration{}, traffic: map[ends]traffic{}}
 	for _, pid := range pids {
 		m.Watch(pid)
 	}
@@ -73,6 +75,27 @@ func (m *Meter) Switches() (sum uint64) {
 	}
 	for _, n := range m.switches {
 		sum += n
+	}
+	return sum
+}
+
+// Compiling returns the CPU time that the compiler threads of JVMs have taken. It reads a file for each thread.
+func (m *Meter) Compiling() (sum time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for pid := range m.usage {
+		threads, _ := procfs.AllThreads(pid)
+		for _, t := range threads {
+			if name, _ := t.Comm(); !strings.Contains(name, " CompilerThre") { // the kernel keeps 15 characters of a name
+				continue
+			}
+			if stat, err := t.Schedstat(); err == nil {
+				m.compiling[t.PID] = time.Duration(stat.RunningNanoseconds)
+			}
+		}
+	}
+	for _, took := range m.compiling {
+		sum += took
 	}
 	return sum
 }

@@ -54,6 +54,7 @@ func rows() []row {
 // sample is what one server has done in one round.
 type sample struct {
 	records, seconds, cpu, stolen float64
+	compiling                     float64 // CPU seconds of a JVM's compilers, which cpu leaves out
 	p99                           float64 // milliseconds
 	floor                         float64 // CPU seconds; 0: unknown
 	calls                         float64 // of read(2), write(2) and their kin; 0: unknown
@@ -71,6 +72,7 @@ func (s *sample) add(other sample) {
 	s.records += other.records
 	s.seconds += other.seconds
 	s.cpu += other.cpu
+	s.compiling += other.compiling
 	s.calls += other.calls
 	s.stolen += other.stolen
 }
@@ -81,6 +83,7 @@ type turn struct {
 	client  *client
 	copies  int
 	seconds int
+	warming bool
 }
 
 func (t turn) command(format string, args ...any) string {
@@ -100,14 +103,17 @@ func (t turn) measure(command string) (s sample, err error) {
 	var before host.Usage
 	var stolen float64
 	var events host.Events
+	var compiling time.Duration
 	err = t.client.run(command, func() {
-		events = t.events()
+		events, compiling = t.events(), t.meter.Compiling()
 		began, before, stolen = time.Now(), t.meter.Read(), host.Stolen()
 	}, func(records, p99 float64) {
 		s = sample{
 			records: records, p99: p99, seconds: time.Since(began).Seconds(), cpu: (t.meter.Read().CPU - before.CPU).Seconds(),
 			stolen: host.Stolen() - stolen,
 		}
+		s.compiling = (t.meter.Compiling() - compiling).Seconds()
+		s.cpu -= s.compiling
 		s.events = t.events().Since(events)
 		s.calls = s.events[host.ReadCalls] + s.events[host.WriteCalls]
 	})
@@ -122,8 +128,11 @@ func (s *server) events() host.Events {
 	return events
 }
 
-// write replaces the backlog.
+// write replaces the backlog. The short rounds of a warm-up add to it instead, or they would mostly warm up creating topics.
 func (t turn) write() (sample, error) {
+	if t.warming && t.written > 0 && t.records < 2*passRecords {
+		return t.extendBacklog()
+	}
 	if t.written > 0 {
 		if err := t.client.run(t.command("delete %s", t.backlog()), nil, nil); err != nil {
 			return sample{}, err
@@ -144,6 +153,13 @@ func (t turn) extendBacklog() (sample, error) {
 	return s, err
 }
 
+func (t turn) growBacklog(records float64) (err error) {
+	for t.records < records && err == nil {
+		_, err = t.extendBacklog()
+	}
+	return err
+}
+
 // readFirst lasts as long as it takes to read all that one round has written.
 func (t turn) readFirst() (sample, error) {
 	if !t.unread {
@@ -156,6 +172,11 @@ func (t turn) readFirst() (sample, error) {
 }
 
 func (t turn) needBacklog() (err error) {
+	if t.warming && t.written > 0 { // over a short backlog, the passes would mostly begin and end
+		if err := t.growBacklog(passRecords / 2); err != nil {
+			return err
+		}
+	}
 	if t.written == 0 || t.unread {
 		_, err = t.readFirst()
 	}

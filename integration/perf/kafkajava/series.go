@@ -14,14 +14,8 @@ import (
 	"geminga/integration/perf/peers"
 )
 
-const (
-	warmSeconds, maxWarmRounds = 4, 30
-	// A server is warm when neither its rate nor its CPU time has improved by more than steadyShare in the second half of its
-	// warm-up. A JVM often pauses for several rounds, and then goes on improving.
-	steadyShare = 0.1
-	// A round is run again if the host has stolen more than maxStolen of a core, at most maxRepeats times.
-	maxStolen, maxRepeats = 0.1, 1
-)
+// A round is run again if the host has stolen more than maxStolen of a core, at most maxRepeats times.
+const maxStolen, maxRepeats = 0.1, 1
 
 // Options say what to measure.
 type Options struct {
@@ -140,10 +134,8 @@ func (s *series) stop() (err error) {
 func (s *series) shrinkPageCache() (restore func(), _ error) {
 	const cacheBytes = 1 << 30
 	for _, at := range s.servers {
-		for at.records*recordBytes < 3*cacheBytes {
-			if _, err := (turn{server: at, client: s.client, seconds: warmSeconds}).extendBacklog(); err != nil {
-				return nil, err
-			}
+		if err := s.warmingTurn(at).growBacklog(3 * cacheBytes / recordBytes); err != nil {
+			return nil, err
 		}
 	}
 	return host.OccupyMemory(cacheBytes)
@@ -183,44 +175,19 @@ func (s *series) measure(results []*result) error {
 	return nil
 }
 
-func (s *series) take(r *result, at *server, seconds int, purpose string) (sample, error) {
-	got, err := r.run(turn{server: at, client: s.client, copies: s.Copies, seconds: seconds})
+func (s *series) take(r *result, t turn, purpose string) (sample, error) {
+	got, err := r.run(t)
 	if err != nil {
-		return got, fmt.Errorf("%s, %s: %w", r.key, at.name, err)
+		return got, fmt.Errorf("%s, %s: %w", r.key, t.name, err)
 	}
-	fmt.Fprintf(s.Progress, "%s, %s, %s: %.0f/s for %.0f s, CPU %.3g, p99 %.1f ms, %.2f cores stolen\n", r.key, at.name, purpose,
-		got.rate(), got.seconds, got.cost(), got.p99, got.stolen/got.seconds)
+	fmt.Fprintf(s.Progress, "%s, %s, %s: %.0f/s for %.0f s, CPU %.3g, p99 %.1f ms, %.2f cores stolen, %.2f compiling\n", r.key, t.name,
+		purpose, got.rate(), got.seconds, got.cost(), got.p99, got.stolen/got.seconds, got.compiling/got.seconds)
 	return got, nil
-}
-
-func (s *series) warm(r *result, at *server) error {
-	if r.key == "first" { // it would write a backlog each time, and the other rows warm up what it uses
-		return nil
-	}
-	var rounds []sample
-	for range maxWarmRounds {
-		got, err := s.take(r, at, warmSeconds, "warming up")
-		rounds = append(rounds, got)
-		if err != nil || isWarm(rounds) {
-			return err
-		}
-	}
-	r.unsteady = append(r.unsteady, at.name+" was not steady after its warm-up")
-	return nil
-}
-
-func isWarm(rounds []sample) bool {
-	last := len(rounds) - 1
-	return last >= 2 && !rounds[last].improvesOn(rounds[min(last-2, last/2)])
-}
-
-func (s sample) improvesOn(earlier sample) bool {
-	return s.rate() > (1+steadyShare)*earlier.rate() || s.cost() < (1-steadyShare)*earlier.cost()
 }
 
 func (s *series) round(r *result, at *server) (sample, error) {
 	for repeats := 0; ; repeats++ {
-		got, err := s.take(r, at, int(s.Round.Seconds()), "round")
+		got, err := s.take(r, turn{server: at, client: s.client, copies: s.Copies, seconds: int(s.Round.Seconds())}, "round")
 		if err != nil {
 			return got, err
 		}
@@ -230,6 +197,9 @@ func (s *series) round(r *result, at *server) (sample, error) {
 		}
 		if disturbed {
 			r.unsteady = append(r.unsteady, fmt.Sprintf("the host stole %.2f cores from %s", got.stolen/got.seconds, at.name))
+		}
+		if got.stillCompiles() {
+			r.unsteady = append(r.unsteady, fmt.Sprintf("the compilers of %s took %.2f cores", at.name, got.compiling/got.seconds))
 		}
 		if at == s.servers[0] {
 			got.floor, err = s.floorOf(r, got)

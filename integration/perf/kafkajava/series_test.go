@@ -18,18 +18,3 @@ func TestRowsThatReadABacklogFollowTheRowThatWritesIt(t *testing.T) {
 		}
 	}
 }
-
-func TestAServerThatPausesInItsClimbIsNotWarm(t *testing.T) {
-	for want, rates := range map[int][]float64{
-		3:  {50, 52, 51, 50},
-		19: {4, 8, 10, 13, 15, 15, 16, 16, 26, 43, 43, 43, 43, 43, 43, 43, 43, 43, 43, 43},
-	} {
-		var rounds []sample
-		for !isWarm(rounds) {
-			rounds = append(rounds, sample{records: rates[len(rounds)], seconds: 1, cpu: 1})
-		}
-		if len(rounds) != want {
-			t.Errorf("%v is warm after %d rounds, want %d", rates, len(rounds), want)
-		}
-	}
-}
