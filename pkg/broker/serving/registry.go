@@ -339,7 +339,8 @@ func (ts *Registry) finishOpen(lt *Loaded, t *topic.Topic, err error) {
 }
 
 func (ts *Registry) openFailed(lt *Loaded, err error) {
-	if !errors.Is(err, ledger.ErrOutage) { // an outage is logged once, not for each client that tries
+	// An outage is logged once, not for each client that tries. That a topic does not exist is news only to the client.
+	if !errors.Is(err, ledger.ErrOutage) && !errors.Is(err, catalog.ErrNoSuchTopic) {
 		ts.log.Warn("topic cannot be opened", "topic", lt.FullName, "error", err)
 	}
 	if errors.Is(err, logerror.ErrLost) {

@@ -1,6 +1,9 @@
 package serving_test
 
 import (
+	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -130,4 +133,21 @@ func (s slowCommits) Commit(txn metadata.Txn, done func(metadata.Outcome, error)
 type slowCommits struct {
 	versionedkey.Store
 	*bubble.Bottleneck
+}
+
+// The clients of a deleted topic ask for each of its partitions again and again.
+func TestAskingForATopicThatDoesNotExistLogsNoWarning(t *testing.T) {
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	brokertest.Steps(t, err, nil)
+	t.Cleanup(func() { _ = log.Close() })
+	s, _ := brokertest.Start(t, func(o *brokertest.Options) {
+		o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	})
+	p := brokertest.Connect(t, s)
+	if code := p.Refusal(brokertest.Name(1) + "-partition-0"); code != pulsarpb.ServerError_TopicNotFound {
+		t.Errorf("the producer is refused with %v", code)
+	}
+	if warnings, err := os.ReadFile(log.Name()); len(warnings) > 0 || err != nil {
+		t.Errorf("the log has %q (%v)", warnings, err)
+	}
 }
