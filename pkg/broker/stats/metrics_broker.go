@@ -131,7 +131,7 @@ func backlogCacheColumns() []series.Column[snapshot] {
 		series.UpDown("geminga.broker.backlog_cache.limit", "By", "Size up to which the backlog cache may grow now; 0: there is none.",
 			func(r *snapshot) int64 { return r.backlog.MaxBytes }),
 		series.Counter("geminga.broker.backlog_cache.io", "By",
-			"Bytes that were put into the backlog cache (stored), read from it (hit), or taken by the kernel (reclaimed).",
+			"Bytes put into the backlog cache (stored) or read from it (hit), and whole blocks that the kernel took (reclaimed).",
 			func(r *snapshot) int64 { return r.backlog.StoredBytes }).With("operation", "stored"),
 		series.Also("hit", func(r *snapshot) int64 { return r.backlog.HitBytes }),
 		series.Also("reclaimed", func(r *snapshot) int64 { return r.backlog.ReclaimedBytes }),
