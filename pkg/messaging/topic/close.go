@@ -112,8 +112,8 @@ func (t *Topic) closeParts() {
 			c.errs = append(c.errs, err)
 		}
 	})
-	if t.dedup != nil && c.lost == nil {
-		t.dedup.Close(!c.remove, t.advanceClose)
+	if t.dedup != nil {
+		t.dedup.Close(!c.remove && c.lost == nil, t.advanceClose)
 	}
 	t.advanceClose()
 }

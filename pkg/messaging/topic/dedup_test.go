@@ -253,6 +253,30 @@ func TestCloseAfterSnapshotFailure(t *testing.T) {
 	})
 }
 
+// A topic that never ends could not be opened on its broker again.
+func TestALostTopicEndsAfterItsSnapshotInFlight(t *testing.T) {
+	for _, outcome := range []error{nil, ledger.ErrUnknown} {
+		inWorld(t, func(w *world) {
+			w.options = Options{Dedup: dedup.Options{Enabled: true, EntriesInterval: 2}}
+			w.mustOpen()
+			old, slow := w.topic, &slowStore{Store: w.client}
+			w.on(func() { old.env.Ledger.Store = slow })
+			p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
+			w.send(p, 0, 1)
+			w.mustOpen()
+			w.exec(old.exec, func() {
+				old.Publish([]Message{{Producer: p, SequenceID: 2, Messages: 1, Payload: ledger.Payload{Data: []byte("x")}}}, time.Now())
+			})
+			same(t, "reports", len(w.lost), 1)
+			closed := false
+			w.exec(old.exec, func() { old.Close(func(error) { closed = true }) })
+			slow.answer(metadata.Outcome{Versions: []int64{1}}, outcome)
+			<-time.After(time.Minute)
+			w.exec(old.exec, func() { same(t, "closed", closed, true) })
+		})
+	}
+}
+
 // TestSequencesOutliveTrimmedLedgers: full ledgers that all subscriptions are behind go, but not before a snapshot covers
 // them: a producer that sends again what was stored gets the answer that it is a duplicate.
 func TestSequencesOutliveTrimmedLedgers(t *testing.T) {
