@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -226,6 +227,10 @@ func (w *world) fetchToEnd(c *kafkatest.Client, p *partition, offset int64) (got
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: p.topic.name.Local, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
 		codeOf := func(r *kmsg.FetchResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }
 		answer := call(w, c, req, codeOf, codeOutOfRange).Topics[0].Partitions[0]
+		if offset >= answer.LastStableOffset && offset < answer.HighWatermark {
+			synctest.Wait() // a restored partition writes the markers of its transactions after it has opened
+			answer = call(w, c, req, codeOf, codeOutOfRange).Topics[0].Partitions[0]
+		}
 		switch {
 		case answer.ErrorCode == codeOutOfRange && len(got) > 0 && w.openPartition(c, p) <= offset:
 			w.t.Fatalf("the offset %d of %s is out of range in the middle of a run", offset, p.name.Local)
