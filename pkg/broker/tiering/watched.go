@@ -156,3 +156,14 @@ func (w *watched) Delete(ctx context.Context, keys ...string) error {
 	}
 	return nil
 }
+
+// KeepsVersions counts no failure, because a store that works may refuse to tell.
+func (w *watched) KeepsVersions(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	keeps, err := objectstore.KeepsVersions(ctx, w.named.Store)
+	if err != nil {
+		return false, fmt.Errorf("ask %s whether it keeps versions: %w", w.named.Address, err)
+	}
+	return keeps, nil
+}

@@ -122,3 +122,8 @@ func (b *bucket) Delete(ctx context.Context, keys ...string) error {
 	}
 	return cmp.Or(first, ctx.Err())
 }
+
+func (b *bucket) KeepsVersions(ctx context.Context) (bool, error) {
+	versioning, err := b.client.GetBucketVersioning(ctx, b.name)
+	return versioning.Enabled() || versioning.Suspended(), explain(err, "")
+}

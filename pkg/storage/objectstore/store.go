@@ -27,6 +27,20 @@ type Store interface {
 	Delete(ctx context.Context, keys ...string) error
 }
 
+// Versioned is a Store that may keep what is deleted. A store that wraps another one should pass the question on.
+type Versioned interface {
+	KeepsVersions(ctx context.Context) (bool, error)
+}
+
+// KeepsVersions reports whether deleted objects may stay in a store as old versions, which still take space. That is also so in
+// a bucket whose versioning is suspended. After an error the answer is not known: many roles may not ask.
+func KeepsVersions(ctx context.Context, s Store) (bool, error) {
+	if v, ok := s.(Versioned); ok {
+		return v.KeepsVersions(ctx)
+	}
+	return false, nil
+}
+
 // ReadAll returns a whole object.
 func ReadAll(ctx context.Context, s Store, key string) ([]byte, error) {
 	body, err := s.Get(ctx, key, 0, 0)
