@@ -180,7 +180,10 @@ func (b *Bookie) assemble() {
 		g.Work.Go(func() { g.Backfiller.Run(b.ctx) })
 	}
 	b.registration = registration{
-		info: metadata.BookieInfo{ID: b.self.BookieID, Address: b.address, Instance: b.self.Instance, Rack: b.opts.Rack},
+		info: metadata.BookieInfo{
+			ID: b.self.BookieID, Address: b.address, Instance: b.self.Instance, Rack: b.opts.Rack,
+			DirectoryCreated: vfs.BirthTime(filepath.Join(b.opts.DataDir, datadir.ClusterFile)),
+		},
 		self: b.self, client: b.client, readOnly: &b.readOnly, log: b.log,
 	}
 	b.member = member{

@@ -21,6 +21,8 @@ type BookieInfo struct {
 	Address  string `json:"address"`            // host:port of its gRPC services; cleared when the bookie is given up
 	Instance string `json:"instance,omitempty"` // random id of its data directory
 	Rack     string `json:"rack,omitempty"`
+	// DirectoryCreated tells a copy of the data directory from its original; see vfs.BirthTime.
+	DirectoryCreated int64 `json:"directoryCreated,omitempty"`
 }
 
 // BookieMode is the value of a BookieModeKey: the flags that an operator has set for a bookie.
