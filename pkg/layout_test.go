@@ -39,13 +39,13 @@ var layout = map[string]rules{
 			"topic txnstate", false, true,
 	},
 	"broker/backup/gate":     {"ledger metadata sharedlog versionedkey", false, true},
-	"broker/backup/manifest": {"archive ledger ledgerlist objectstore recordcodec", false, false},
+	"broker/backup/manifest": {"archive ledger ledgerlist metadata objectstore recordcodec", false, false},
 	"broker/backup/restore": {
 		"acl catalog cursor cut ledger ledgerlist manifest metadata naming offsetgap schema subjects subscription topic " +
 			"txnstate", false, false,
 	},
 	"broker/tiering": {
-		"archive jobs ledger ledgerlist metadata metastore objectstore offload policy sharedlog", false, true,
+		"archive clusteruuid jobs ledger ledgerlist metadata metastore objectstore offload policy sharedlog", true, true,
 	},
 
 	"broker/balance":  {"", false, false},
@@ -100,7 +100,7 @@ var layout = map[string]rules{
 	"cli": {
 		"backups configs doctor groups manage messages migrate monitor packages policies regions rights segments session", false, false,
 	},
-	"cli/backups":  {"adminclient session terminal units", false, true},
+	"cli/backups":  {"adminclient naming session terminal units", false, true},
 	"cli/brokers":  {"adminclient client contexts naming session", false, false},
 	"cli/configs":  {"adminclient naming session", false, false},
 	"cli/doctor":   {"adminclient jobs monitor selfreport session terminal units", false, false},

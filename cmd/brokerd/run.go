@@ -295,7 +295,7 @@ var errNoBookies = errors.New(
 
 func (s *server) addStores(o *broker.Options) error {
 	s.conf.WarnOfOffloadDriver(s.log)
-	o.Tiering.BrokersWithout = s.members.WithoutStores
+	o.Tiering.BrokersWithout, o.Tiering.OlderBrokers = s.members.WithoutStores, s.members.WithoutStoreMarkers
 	err := s.conf.AddStores(o)
 	for _, store := range o.Tiering.Stores {
 		s.log.Info("object store", "name", store.Name, "address", store.Address.String())

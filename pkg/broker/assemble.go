@@ -97,8 +97,11 @@ func (s *Server) assemble() (err error) {
 func (s *Server) assembleStores() (err error) {
 	o := s.Options
 	s.Bookies = o.Bookies
+	isLeader := func() bool { return s.Owners.Brokers.Leader().ID == o.ID }
 	s.Stores, err = tiering.New(o.Tiering, tiering.Env{
-		Bookies: o.Bookies, Metadata: s.Metadata, Logger: s.log, MeterProvider: o.MeterProvider,
+		Bookies: o.Bookies, Metadata: s.Metadata, Logger: s.log, MeterProvider: o.MeterProvider, IsLeader: isLeader,
+		Moved:   func() { s.Topics.ApplyPolicies(nil) },
+		Damaged: func(l ledgerlist.Ledger) { s.Backups.Suspect(l) },
 	})
 	if s.Stores == nil || err != nil {
 		return err
@@ -106,8 +109,10 @@ func (s *Server) assembleStores() (err error) {
 	s.Bookies = s.gate.Guard(o.Bookies, s.Metadata.Async)
 	s.Backups, err = backup.New(o.Backup, backup.Env{
 		Stores: s.Stores, Metadata: s.Metadata, Gate: &s.gate, Bookies: o.Bookies, LastEntry: o.LastEntry, ClusterName: o.ClusterName,
-		Logger: s.log, MeterProvider: o.MeterProvider,
-		IsLeader: func() bool { return s.Owners.Brokers.Leader().ID == o.ID },
+		Logger: s.log, MeterProvider: o.MeterProvider, IsLeader: isLeader,
+		Unload: func(ctx context.Context, name naming.TopicName) {
+			_ = s.Topics.Admin.Unload(ctx, name) // an owner that keeps the old list fails when it next stores it
+		},
 		Locate: func(ctx context.Context, name naming.TopicName) error {
 			_, err := s.Owners.Lookups.Locate(ctx, name, true)
 			return err

@@ -105,6 +105,7 @@ func (s *Server) start() {
 	if s.Backups != nil {
 		s.Options.Watch(ctx, metadata.BackupPrefix, s.Backups.Changed)
 		s.background.Go(s.Backups.Run)
+		s.background.Go(func() { s.Stores.Run(ctx) })
 	}
 	s.Balancer.Start(&s.background)
 	if watch := s.Options.Watch; watch != nil {

@@ -31,7 +31,7 @@ func (w *world) chooseOffloading() {
 }
 
 func (w *world) tiering() tiering.Options {
-	return tiering.Options{Stores: []tiering.Store{{Name: "memory", Store: &w.objects}}, Offload: w.offloading}
+	return tiering.Options{Stores: []tiering.Store{{Name: "memory", Store: &w.objects}}, Offload: w.offloading, Poll: time.Minute}
 }
 
 func (w *world) runJob(r backup.Request) backup.Result {

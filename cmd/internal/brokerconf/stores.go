@@ -25,6 +25,7 @@ type storeSettings struct {
 	credentials                   objectstore.Credentials
 	named                         []tiering.Store // without their clients
 	cacheMB, retentionHours       int
+	verifyMB                      int
 }
 
 func (c *Config) registerStores(s *settings.Set) {
@@ -58,6 +59,10 @@ func (c *Config) registerStores(s *settings.Set) {
 	b := &c.Options.Backup
 	s.Duration(&b.CollectInterval, "objectStoreCollectIntervalSeconds", 3600, time.Second,
 		"between two deletions of the objects that no topic and no backup needs")
+	s.Int(&st.verifyMB, "objectStoreVerifyMBPerSecond", 4, settings.Range{Min: 0, Max: 1 << 20},
+		"the most that the cluster reads to verify its objects in the background; 0: it does not").In("MiB per second")
+	s.Duration(&b.VerifyInterval, "objectStoreVerifyIntervalSeconds", 86400, time.Second,
+		"between the beginnings of two such verifications, unless one takes longer")
 	s.String(&b.Store, "backupStore", "", "name of the store for backups; empty: default, or else the first of objectStores")
 	s.DurationOrNone(&b.Interval, "backupIntervalSeconds", 0, time.Second, "between two backups; 0: only by geminga backup")
 	s.Int(&st.retentionHours, "backupRetentionHours", 168, settings.Range{Min: 0, Max: 100 * 365 * 24},
@@ -163,6 +168,7 @@ func (c *Config) checkStores() error {
 func (c *Config) AddStores(o *broker.Options) (err error) {
 	o.Tiering.Stores, o.Tiering.CacheBytes = c.stores.all(), int64(c.stores.cacheMB)<<20
 	o.Backup.Retention = time.Duration(c.stores.retentionHours) * time.Hour
+	o.Backup.VerifyRate = int64(c.stores.verifyMB) << 20
 	for i := range o.Tiering.Stores {
 		store := &o.Tiering.Stores[i]
 		store.Store, err = objectstore.Open(store.Address, c.stores.credentials)

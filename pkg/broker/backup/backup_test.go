@@ -3,6 +3,7 @@ package backup_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -39,13 +40,13 @@ func TestBackupsFailAtEveryRequest(t *testing.T) {
 		happened := s.at(n, m)
 		_, err := s.Backups.Start(t.Context(), backup.Request{Kind: backup.Take})
 		s.must(err)
-		brokertest.Elapse(40 * time.Minute)
+		brokertest.Elapse(50 * time.Second) // a request that hangs has ended, and the first check has not begun
 		did := happened()
 		s.restart()
 		s.collect()
 		s.backUp()
 		for _, b := range s.backups() {
-			other := newSite(t, "b", s.objects)
+			other := newSite(t, "of-"+b.ID, s.objects)
 			other.do(backup.Request{Kind: backup.Verify, Backup: b.ID})
 			other.do(restoring(b.ID, "", ""))
 			other.want(orders, 0, map[bool]int{true: 2, false: 5}[b.ID == first])
@@ -151,8 +152,9 @@ func TestTheScheduleAndItsRetention(t *testing.T) {
 		if all := s.backups(); len(all) != 3 || time.Since(all[2].Time) > time.Hour {
 			t.Fatalf("after a day there are %+v", all)
 		}
-		s.objects.SetFaults(func(operation, _ string) storetest.Fault {
-			return map[string]storetest.Fault{"put": storetest.Refuses}[operation]
+		s.objects.SetFaults(func(operation, key string) storetest.Fault {
+			full := operation == "put" && !strings.Contains(key, "/markers/") // those take no room
+			return map[bool]storetest.Fault{true: storetest.Refuses}[full]
 		})
 		brokertest.Elapse(day)
 		status, err := s.Backups.Status(t.Context())
@@ -169,13 +171,14 @@ func TestVerifyFindsEachDamagedOrMissingObject(t *testing.T) {
 		s := newSite(t, "a", &storetest.Store{})
 		s.publish(orders, 0, 7)
 		verify := backup.Request{Kind: backup.Verify, Backup: s.backUp()}
-		for _, key := range slices.Concat(s.objects.Keys(archive.LedgersPrefix), s.objects.Keys("backups/")) {
+		s.deleteTopic(orders) // or the bookies would replace them
+		for i, key := range slices.Concat(s.objects.Keys(archive.LedgersPrefix), s.objects.Keys("backups/")) {
 			data, err := objectstore.ReadAll(t.Context(), s.objects, key)
 			s.must(err)
 			s.objects.Damage(key)
 			s.refuses(verify, key)
 			s.must(s.objects.Delete(t.Context(), key))
-			if s.try(verify).Error == "" || s.try(restoring(verify.Backup, orders, orders+"2")).Error == "" {
+			if s.try(verify).Error == "" || s.try(restoring(verify.Backup, orders, fmt.Sprint(orders, i))).Error == "" {
 				t.Errorf("%s is not missed", key)
 			}
 			s.must(s.objects.Put(t.Context(), key, data))
@@ -189,7 +192,7 @@ func TestNothingIsCollectedWhileABackupCannotBeRead(t *testing.T) {
 		"wrong checksum": func(_ context.Context, objects *storetest.Store, keys []string) { objects.Damage(keys[1]) },
 		"a later build": func(ctx context.Context, objects *storetest.Store, keys []string) {
 			summary, _ := objectstore.ReadAll(ctx, objects, keys[0])
-			_ = objects.Put(ctx, keys[0], bytes.Replace(summary, []byte(`"version": 1`), []byte(`"version": 2`), 1))
+			_ = objects.Put(ctx, keys[0], bytes.Replace(summary, []byte(`"version": 2`), []byte(`"version": 3`), 1))
 		},
 	} {
 		bubble.Test(t, func(t *testing.T) {

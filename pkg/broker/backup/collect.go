@@ -5,16 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
-	"maps"
 	"slices"
 	"time"
 
 	"geminga/pkg/broker/backup/cut"
 	"geminga/pkg/broker/backup/manifest"
+	"geminga/pkg/broker/tiering"
 	"geminga/pkg/messaging/archive"
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/objectstore"
 )
 
@@ -23,136 +23,181 @@ type Collected struct {
 	Backups []string `json:"backups"` // their ids
 	Objects int      `json:"objects"`
 	Bytes   int64    `json:"bytes"`
+	// Versioned names the stores that keep versions of what was deleted there. Their bytes are not in Bytes, but in VersionedBytes.
+	Versioned      []string `json:"versioned,omitempty"`
+	VersionedBytes int64    `json:"versionedBytes,omitempty"`
 }
 
 var errNoHolds = errors.New("that cluster holds none of this cluster's objects")
 
-// prune deletes a backup or releases holds, if the request names any, and then collects.
-func (s *Service) prune(ctx context.Context, l *lease, r *Request) (*Collected, error) {
-	_, store, err := s.store(r.Store)
-	uuid, noUUID := s.env.Stores.UUID(ctx)
-	switch err = cmp.Or(err, noUUID); {
-	case err != nil:
-	case r.Kind == Release:
-		err = release(ctx, store, uuid, r.Holder)
-	case r.Backup != "":
-		err = s.deleteBackup(ctx, store, uuid, r.Backup)
+// collection is one round over all stores.
+type collection struct {
+	Collected
+	service   *Service
+	lease     *lease
+	retention time.Duration
+	// request may name a backup to delete or a holder to release, in its store.
+	request Request
+	taken   history
+	seen    map[string]bool // the ids of the backups that stay
+}
+
+// collect deletes what a request names, and what nothing needs in any store. It notes how that went.
+func (s *Service) collect(ctx context.Context, l *lease, r Request) (*Collected, error) {
+	c := &collection{
+		Collected: Collected{Backups: []string{}}, service: s, lease: l, request: r, seen: map[string]bool{},
+		retention: cmp.Or(time.Duration(r.OlderThanSeconds)*time.Second, s.opts.Retention),
 	}
-	if err != nil {
+	if err := c.checkRequest(ctx); err != nil {
 		return nil, err
 	}
-	collected, err := s.collectAll(ctx, l, cmp.Or(time.Duration(r.OlderThanSeconds)*time.Second, s.opts.Retention))
-	if r.Backup != "" {
-		collected.Backups = append(collected.Backups, r.Backup)
+	err := c.run(ctx)
+	if c.Objects+len(c.Backups) > 0 {
+		s.env.Logger.Info("objects collected", "backups", len(c.Backups), "objects", c.Objects, "bytes", c.Bytes+c.VersionedBytes)
 	}
-	return collected, err
+	return &c.Collected, errors.Join(err, s.editStatus(ctx, func(st *Status) {
+		st.Collected, st.CollectError = time.Now(), textOf(err)
+		if errors.Is(err, tiering.ErrForked) {
+			st.CollectError = "" // the fork is shown by itself, and for just as long as it lasts
+		}
+	}))
 }
 
-func (s *Service) deleteBackup(ctx context.Context, store objectstore.Store, uuid, id string) error {
-	folder, err := manifest.List(ctx, store, "")
-	at := slices.IndexFunc(folder.Backups, func(b manifest.Summary) bool { return b.ID == id })
-	switch {
-	case err != nil:
-		return err
-	case at < 0:
-		return fmt.Errorf("%w: %.100q", manifest.ErrNoBackup, id)
-	case folder.Backups[at].Cluster != uuid:
-		return fmt.Errorf("%w: only the cluster that has taken a backup deletes it", ErrBadRequest)
+// checkRequest refuses one that names a backup or a holder which is not this cluster's to delete.
+func (c *collection) checkRequest(ctx context.Context) error {
+	r := &c.request
+	if r.Backup == "" && r.Kind != Release {
+		return nil
 	}
-	if err := manifest.Delete(ctx, store, &folder.Backups[at]); err != nil {
+	p, err := c.service.env.Stores.Recognize(ctx, r.Store)
+	if err != nil {
 		return err
 	}
-	var newest *manifest.Summary // the age of the last backup must not be that of one which is gone
-	for i := range folder.Backups {
-		if b := &folder.Backups[i]; i != at && b.Cluster == uuid {
-			newest = b
-		}
+	r.Store = p.Name
+	o, err := listOwned(ctx, p)
+	if err != nil {
+		return err
 	}
-	if newest != nil && manifest.ReadSummary(ctx, store, newest) != nil {
-		newest = nil
-	}
-	return s.editStatus(ctx, func(st *Status) {
-		if st.Last != nil && st.Last.ID == id {
-			st.Last = newest
+	if r.Kind == Release {
+		holds, err := manifest.ListHolds(ctx, p)
+		if err == nil && len(o.holdsBy(holds, r.Holder)) == 0 {
+			return errNoHolds
 		}
-	})
+		return err
+	}
+	if slices.ContainsFunc(o.Backups, func(b manifest.Summary) bool { return b.ID == r.Backup }) {
+		return nil
+	}
+	if _, err := manifest.Find(ctx, p, r.Backup, ""); errors.Is(err, manifest.ErrNoBackup) {
+		return err
+	}
+	return fmt.Errorf("%w: only the cluster that has taken a backup deletes it, or one that has adopted that cluster", ErrBadRequest)
 }
 
-func release(ctx context.Context, store objectstore.Store, uuid, holder string) error {
-	holds, err := manifest.ListHolds(ctx, store)
-	var keys []string
+// holdsBy returns the keys of a holder's holds on these folders.
+func (o *owned) holdsBy(holds []manifest.Hold, holder string) (keys []string) {
 	for _, h := range holds {
-		if h.Source == uuid && h.Holder == holder {
+		if h.Holder == holder && slices.Contains(o.clusters, h.Source) && !slices.Contains(o.clusters, holder) {
 			keys = append(keys, h.Key)
 		}
 	}
-	if err != nil || len(keys) == 0 {
-		return cmp.Or(err, errNoHolds)
-	}
-	return store.Delete(ctx, keys...)
+	return keys
 }
 
-// collectAll collects in every store, and notes how that went.
-func (s *Service) collectAll(ctx context.Context, l *lease, retention time.Duration) (*Collected, error) {
-	collected := &Collected{Backups: []string{}}
+func (c *collection) run(ctx context.Context) error {
+	names, err := c.service.env.Stores.InUse(ctx)
+	if err != nil {
+		return err
+	}
+	c.taken, err = c.service.readHistory(ctx)
+	if err != nil {
+		return err
+	}
 	var errs []error
-	for _, name := range s.env.Stores.Names() {
-		c := &collector{service: s, lease: l, retention: retention, collected: collected, needed: map[archive.Series]bool{}}
-		if err := c.run(ctx, name); err != nil {
+	for _, name := range names {
+		one := &collector{collection: c, used: map[archive.Series]bool{}, needed: map[seriesName]bool{}}
+		err := one.run(ctx, name)
+		if errors.Is(err, tiering.ErrForked) {
+			return err
+		}
+		if err != nil {
 			errs = append(errs, fmt.Errorf("collect in the store %q: %w", name, err))
 		}
 	}
-	err := errors.Join(errs...)
-	if collected.Objects+len(collected.Backups) > 0 {
-		s.env.Logger.Info("objects collected", "backups", len(collected.Backups), "objects", collected.Objects,
-			"bytes", collected.Bytes)
+	if len(errs) > 0 {
+		return errors.Join(errs...)
 	}
-	return collected, errors.Join(err, s.editStatus(ctx, func(st *Status) {
-		st.Collected, st.CollectError = time.Now(), textOf(err)
-	}))
+	return c.forgetDeletedBackups(ctx)
+}
+
+func (c *collection) forgetDeletedBackups(ctx context.Context) error {
+	var txn metadata.Txn
+	for id := range c.taken {
+		if !c.seen[id] && len(txn.Ops) < metadata.MaxTxnParts {
+			txn = txn.Then(metadata.Delete(takenPrefix + id))
+		}
+	}
+	if len(txn.Ops) == 0 {
+		return nil
+	}
+	_, err := c.service.env.Metadata.Commit(ctx, txn)
+	return err
+}
+
+// seriesName is a series in whichever store and folder. A list needs every copy of its series, since readers fall back on them.
+type seriesName struct {
+	ledger ledger.ID
+	name   string
 }
 
 // collector deletes what nothing needs in one store. The order of its steps is what makes that safe:
 //
 //   - Objects are listed before the lists of ledgers are read. So the ledger of a listed upload is in its list, or has left it.
-//   - Backups are pruned before holds are read, and a restore writes its hold before it looks for its backup a last time.
+//   - Everything is read before the cluster proves that it has no other history. So a copy that is made later needs no more.
+//   - Backups are pruned before holds and markers are read a last time. A restore writes both before it looks for its backup a last
+//     time.
 //   - The lease is renewed before anything is deleted, so no backup or restore of this cluster has run meanwhile.
 type collector struct {
-	service   *Service
-	lease     *lease
-	retention time.Duration
-	collected *Collected
+	*collection
+	place  *tiering.Place
+	owned  owned
+	proven bool
 
-	store   objectstore.Store
-	cluster string
-	strays  []string
+	expired []*manifest.Summary
 	listing archive.Listing
-	needed  map[archive.Series]bool // whatever the name of their store, since two names may lead to one place
+	needed  map[seriesName]bool
+	used    map[archive.Series]bool // by this cluster's lists and backups, for its holds
 	// uncopied are the ledgers that may be being offloaded.
 	uncopied map[ledger.ID]bool
 }
 
-func (c *collector) run(ctx context.Context, name string) error {
-	stores := c.service.env.Stores
-	used, err := stores.Used(ctx, name)
-	if err != nil || !used {
-		return err
-	}
-	c.store, err = stores.Recognize(ctx, name)
+func (c *collector) run(ctx context.Context, name string) (err error) {
+	c.place, err = c.service.env.Stores.Recognize(ctx, name)
 	if err != nil {
 		return err
 	}
-	c.cluster, err = stores.UUID(ctx)
+	if err := c.service.env.Stores.History.CheckSole(ctx, c.place); err != nil {
+		return err
+	}
+	c.owned, err = listOwned(ctx, c.place)
 	if err != nil {
 		return err
 	}
-	c.listing = archive.Listing{}
-	list := func(ctx context.Context) error { return c.listing.List(ctx, c.store, archive.ClusterPrefix(c.cluster)) }
-	if err := inOrder(ctx, c.pruneAndMarkBackups, list, c.markLists); err != nil {
+	if err := inOrder(ctx, c.markBackups, c.list, c.markLists); err != nil {
+		// What the operator has named may be the very backup that cannot be read.
+		c.expired = slices.DeleteFunc(c.expired, func(b *manifest.Summary) bool { return !c.isNamed(b) })
+		return errors.Join(err, c.deleteBackups(ctx))
+	}
+	if err := inOrder(ctx, c.deleteBackups, c.release); err != nil {
 		return err
 	}
 	// Neither needs the other, so trouble with a hold does not spread along a chain of restored clusters.
-	return errors.Join(inOrder(ctx, c.markHeld, c.lease.renew, c.sweep), c.shrinkOwnHolds(ctx))
+	err = errors.Join(c.sweep(ctx), c.shrinkOwnHolds(ctx))
+	for _, cluster := range c.owned.Revived {
+		err = errors.Join(err, fmt.Errorf("the adopted cluster %s has run again, so its objects stay. If it is gone for good, run "+
+			"geminga stores adopt %[1]s again, and otherwise add --undo", cluster))
+	}
+	return err
 }
 
 func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
@@ -164,47 +209,131 @@ func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
 	return nil
 }
 
-func (c *collector) mark(ledgers iter.Seq[ledgerlist.Ledger]) {
-	for l := range ledgers {
+// prove comes before each deletion. Only the first call waits for other histories to answer.
+func (c *collector) prove(ctx context.Context) error {
+	history := &c.service.env.Stores.History
+	check := history.CheckSole
+	if !c.proven {
+		check = history.Prove
+	}
+	if err := check(ctx, c.place); err != nil {
+		return err
+	}
+	c.proven = true
+	now, err := tiering.AdoptionsIn(ctx, c.place)
+	for _, cluster := range c.owned.Adopted {
+		if err == nil && !slices.Contains(now.Adopted, cluster) {
+			err = fmt.Errorf("the adoption of %s has ended during the collection", cluster)
+		}
+	}
+	return cmp.Or(err, c.lease.renew(ctx))
+}
+
+func (c *collector) mark(ledgers ...ledgerlist.Ledger) {
+	for _, l := range ledgers {
 		if l.Copied() {
-			c.needed[archive.SeriesOf(&l)] = true
+			c.used[archive.SeriesOf(&l)] = true
+			c.needed[seriesName{l.ID, l.Copy.Series}] = true
 		}
 	}
 }
 
-func (c *collector) pruneAndMarkBackups(ctx context.Context) error {
-	folder, err := manifest.List(ctx, c.store, c.cluster)
-	c.strays = folder.Strays
-	for i := 0; err == nil && i < len(folder.Backups); i++ {
-		b := &folder.Backups[i]
-		if err = c.pruneOrMark(ctx, b, i == len(folder.Backups)-1); err != nil {
-			err = fmt.Errorf("backup %s: %w", b.ID, err)
+// isOwn reports that this history has taken a backup.
+func (c *collector) isOwn(b *manifest.Summary) bool {
+	return b.Cluster == c.place.Cluster && b.TakenBy == "" && !c.taken.isOther(b)
+}
+
+func (c *collector) isNamed(b *manifest.Summary) bool {
+	return b.ID == c.request.Backup && c.place.Name == c.request.Store
+}
+
+// markBackups sorts the backups into those that expire and those that stay.
+func (c *collector) markBackups(ctx context.Context) error {
+	var others []*manifest.Summary
+	for i := range c.owned.Backups {
+		if b := &c.owned.Backups[i]; c.isNamed(b) {
+			c.expired = append(c.expired, b)
+		} else {
+			others = append(others, b)
 		}
 	}
-	if err != nil {
-		return err
+	for _, b := range others {
+		if err := manifest.ReadSummary(ctx, c.place, b); err != nil {
+			return fmt.Errorf("backup %s: %w", b.ID, err)
+		}
 	}
-	unfinished, err := manifest.ReadUnfinished(ctx, c.store, c.cluster)
-	c.mark(slices.Values(unfinished))
+	kept := c.alwaysKept(others)
+	for _, b := range others {
+		if !slices.Contains(kept, b) && c.retention > 0 && time.Since(b.Time) > c.retention {
+			c.expired = append(c.expired, b)
+			continue
+		}
+		m, err := manifest.Read(ctx, c.place, b)
+		if err != nil {
+			return fmt.Errorf("backup %s: %w", b.ID, err)
+		}
+		c.seen[b.ID] = true
+		c.mark(m.Ledgers()...)
+	}
+	unfinished, _, err := manifest.ReadUnfinished(ctx, c.place, c.place.Cluster)
+	c.mark(unfinished...)
 	return err
 }
 
-func (c *collector) pruneOrMark(ctx context.Context, b *manifest.Summary, newest bool) error {
-	if err := manifest.ReadSummary(ctx, c.store, b); err != nil {
-		return err
-	}
-	if !newest && c.retention > 0 && time.Since(b.Time) > c.retention {
-		err := manifest.Delete(ctx, c.store, b)
-		if err == nil {
-			c.collected.Backups = append(c.collected.Backups, b.ID)
+// alwaysKept returns the newest backup, the newest of this history, and the newest from which nothing was missing.
+func (c *collector) alwaysKept(all []*manifest.Summary) []*manifest.Summary {
+	var newest, own, complete *manifest.Summary
+	for _, b := range all {
+		newest = b
+		if c.isOwn(b) {
+			own = b
 		}
+		if b.MissingLedgers == 0 {
+			complete = b
+		}
+	}
+	return []*manifest.Summary{newest, own, complete}
+}
+
+func (c *collector) deleteBackups(ctx context.Context) error {
+	if len(c.expired) == 0 {
+		return nil
+	}
+	if err := c.prove(ctx); err != nil {
 		return err
 	}
-	m, err := manifest.Read(ctx, c.store, b)
-	if err == nil {
-		c.mark(slices.Values(m.Ledgers()))
+	for _, b := range c.expired {
+		if err := manifest.Delete(ctx, c.place, b); err != nil {
+			return fmt.Errorf("backup %s: %w", b.ID, err)
+		}
+		c.Backups = append(c.Backups, b.ID)
 	}
-	return err
+	return c.updateLast(ctx)
+}
+
+// updateLast keeps the age of the last backup from being that of one which is gone.
+func (c *collector) updateLast(ctx context.Context) error {
+	var newest *manifest.Summary
+	for i := range c.owned.Backups {
+		if b := &c.owned.Backups[i]; c.seen[b.ID] && c.isOwn(b) {
+			newest = b
+		}
+	}
+	return c.service.editStatus(ctx, func(st *Status) {
+		if st.Last != nil && slices.Contains(c.Backups, st.Last.ID) {
+			st.Last = newest
+		}
+	})
+}
+
+func (c *collector) list(ctx context.Context) error {
+	c.listing = archive.Listing{}
+	for _, cluster := range c.owned.clusters {
+		if err := c.listing.List(ctx, c.place, archive.ClusterPrefix(cluster)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *collector) markLists(ctx context.Context) error {
@@ -212,16 +341,23 @@ func (c *collector) markLists(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for series := range c.listing {
-		if series.Ledger > now.LastLedger() {
-			return fmt.Errorf("%s is of a ledger that this cluster has not made; another with the same UUID writes here, "+
-				"or the metadata has gone back in time", series.Prefix())
+	for series := range c.listing { // older builds write no markers
+		if series.Cluster == c.place.Cluster && series.Ledger > now.LastLedger() {
+			return c.service.env.Stores.History.Suspect(ctx,
+				fmt.Sprintf("the store %q has %s, of a ledger that this cluster has not made", c.place.Name, series.Prefix()))
 		}
+	}
+	state, err := c.service.env.Stores.State(ctx)
+	if err != nil {
+		return err
 	}
 	lists, err := now.Lists(cut.ListPrefixes()...)
 	c.uncopied = map[ledger.ID]bool{}
 	for _, list := range lists {
-		c.mark(manifest.LedgersOf(list))
+		for l := range manifest.LedgersOf(list) {
+			l.Copy = state.Resolve(l.Copy)
+			c.mark(l)
+		}
 		for i := range list.Ledgers {
 			if l := &list.Ledgers[i]; !l.Copied() {
 				c.uncopied[l.ID] = true
@@ -231,35 +367,12 @@ func (c *collector) markLists(ctx context.Context) error {
 	return err
 }
 
-// markHeld fails on a damaged hold, since only its holder knows what that needs.
-func (c *collector) markHeld(ctx context.Context) error {
-	holds, err := manifest.ListHolds(ctx, c.store)
-	if err != nil {
-		return err
-	}
-	for _, h := range holds {
-		if h.Source != c.cluster {
-			continue
-		}
-		held, err := h.Read(ctx, c.store)
-		if errors.Is(err, archive.ErrDamaged) {
-			return fmt.Errorf("%w; the next collection of its holder replaces it. If that cluster is gone, run: geminga backup release %s",
-				err, h.Holder)
-		}
-		if err != nil {
-			return err
-		}
-		for _, series := range held {
-			c.needed[series] = true
-		}
-	}
-	return nil
-}
-
-func (c *collector) sweep(ctx context.Context) error {
-	keys, bytes := c.strays, int64(0)
+// garbage returns the objects that nothing needs, as far as that has been marked.
+func (c *collector) garbage() (keys []string, bytes int64) {
+	keys = slices.Clone(c.owned.Strays)
 	for series, objects := range c.listing {
-		if c.needed[series] || series.Purpose() == archive.ForOffload && c.uncopied[series.Ledger] {
+		offloading := series.Cluster == c.place.Cluster && series.Purpose() == archive.ForOffload && c.uncopied[series.Ledger]
+		if offloading || c.needed[seriesName{series.Ledger, series.Name}] {
 			continue
 		}
 		for _, o := range objects {
@@ -267,81 +380,30 @@ func (c *collector) sweep(ctx context.Context) error {
 			bytes += o.Size
 		}
 	}
-	if err := c.store.Delete(ctx, keys...); err != nil {
-		return err
-	}
-	c.collected.Objects += len(keys)
-	c.collected.Bytes += bytes
-	return nil
+	return keys, bytes
 }
 
-// shrinkOwnHolds lets other clusters delete the objects that this one has restored and no longer needs.
-func (c *collector) shrinkOwnHolds(ctx context.Context) error {
-	holds, err := manifest.ListHolds(ctx, c.store)
-	if err != nil {
+func (c *collector) sweep(ctx context.Context) error {
+	if err := c.markHeld(ctx); err != nil {
 		return err
 	}
-	bySource := map[string][]manifest.Hold{}
-	for _, h := range holds {
-		if h.Holder == c.cluster {
-			bySource[h.Source] = append(bySource[h.Source], h)
-		}
-	}
-	var errs []error
-	for _, source := range slices.Sorted(maps.Keys(bySource)) {
-		errs = append(errs, c.shrink(ctx, source, bySource[source]))
-	}
-	return errors.Join(errs...)
-}
-
-// shrink leaves one hold on a source, with what is still needed. A damaged hold may have named any of the source's series.
-func (c *collector) shrink(ctx context.Context, source string, holds []manifest.Hold) error {
-	held, damaged := map[archive.Series]bool{}, false
-	for _, h := range holds {
-		all, err := h.Read(ctx, c.store)
-		switch {
-		case errors.Is(err, archive.ErrDamaged):
-			damaged = true
-		case err != nil:
-			return err
-		default:
-			for _, series := range all {
-				held[series] = true
-			}
-		}
-	}
-	var kept []archive.Series
-	for series := range c.needed {
-		if held[series] || damaged && series.Cluster == source {
-			kept = append(kept, series)
-		}
-	}
-	if len(holds) == 1 && !damaged && len(kept) == len(held) {
+	if keys, _ := c.garbage(); len(keys) == 0 {
 		return nil
 	}
-	return c.replace(ctx, holds, kept)
-}
-
-// replace writes a new hold even if an old one has the same series, because a deletion that seemed to fail may yet take that one.
-func (c *collector) replace(ctx context.Context, old []manifest.Hold, kept []archive.Series) error {
-	if len(old) > 1 { // a store that refuses deletions must not get another hold with each attempt
-		if err := c.store.Delete(ctx, manifest.NewHoldKey(old[0].Source, c.cluster)); err != nil {
-			return err
-		}
-	}
-	if err := manifest.WriteHolds(ctx, c.store, c.cluster, kept); err != nil {
+	// A clone may have separated while this cluster waited for answers. It has then written its holds.
+	if err := inOrder(ctx, c.prove, c.markHeld, c.lease.renew); err != nil {
 		return err
 	}
-	if err := c.lease.renew(ctx); err != nil {
+	keys, bytes := c.garbage()
+	if err := c.place.Delete(ctx, keys...); err != nil {
 		return err
 	}
-	keys := make([]string, len(old))
-	for i, h := range old {
-		keys[i] = h.Key
+	c.Objects += len(keys)
+	if versioned, _ := objectstore.KeepsVersions(ctx, c.place.Store); versioned { // a store need not let us ask
+		c.Versioned = append(c.Versioned, c.place.Name)
+		c.VersionedBytes += bytes
+	} else {
+		c.Bytes += bytes
 	}
-	if err := c.store.Delete(ctx, keys...); err != nil {
-		return err
-	}
-	c.collected.Objects += len(keys)
 	return nil
 }

@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,240 +17,267 @@ import (
 	"geminga/pkg/messaging/archive"
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/storage/objectstore"
-	"geminga/pkg/sys/jobs"
 )
 
 const (
-	// smallAtOnce ledgers of less than smallLedger bytes are uploaded at a time, since their time goes into waiting for the store.
-	// Larger ones each take a part's memory.
-	smallAtOnce = 32
-	smallLedger = 1 << 20
-	largeAtOnce = 4
-
-	uploadTries = 4
 	// A series that has been extended so often, by little each time, is written anew. Reading it would take too many requests.
 	maxUploads = 64
 	// saveEvery is the most of its work that a backup loses when its broker dies.
 	saveEvery = time.Minute
-)
 
-// origin says which entries a series has: those of a ledger of this cluster's bookies, or of a series in another store.
-type origin struct {
-	id ledger.ID
-	of string
-}
+	// Each backup reads some of the objects that it shares, while the bookies may still be able to replace them.
+	sampleBytes   = 64 << 20
+	sampleLedgers = 256
+)
 
 // copier brings the ledgers of cuts into a store. It uploads only what no earlier backup and no offloading has put there.
 type copier struct {
-	stores    *tiering.Stores
-	store     objectstore.Store
-	storeName string
-	cluster   string
-	lease     *lease
-	progress  *progress
-	uploaded  atomic.Int64
+	service  *Service
+	place    *tiering.Place
+	lease    *lease
+	progress *progress
+	checker  *checker
+	// forked forbids extending a series, since the other history may be extending it too.
+	forked   bool
+	uploaded atomic.Int64
 
-	listing    archive.Listing
-	listed     map[string]bool // by cluster
-	unfinished bool            // the store has a note of an unfinished backup
-
-	mu    sync.Mutex
-	known map[origin]ledgerlist.Ledger // the series that can be extended
-	saved time.Time
+	mu      sync.Mutex
+	earlier *earlier
+	saved   time.Time
+	missing map[seriesAt][]manifest.Loss // of the last cut
 }
 
 func (s *Service) newCopier(ctx context.Context, l *lease, storeName string, p *progress) (*copier, error) {
-	store, err := s.env.Stores.Recognize(ctx, storeName)
+	place, err := s.env.Stores.Recognize(ctx, storeName)
 	if err != nil {
 		return nil, err
 	}
-	c := &copier{
-		stores: s.env.Stores, store: store, storeName: storeName, lease: l, progress: p, listing: archive.Listing{},
-		listed: map[string]bool{}, known: map[origin]ledgerlist.Ledger{}, saved: time.Now(),
-	}
-	c.cluster, err = s.env.Stores.UUID(ctx)
+	c := &copier{service: s, place: place, lease: l, progress: p, saved: time.Now()}
+	c.forked, err = s.env.Stores.History.Claim(ctx, place)
 	if err != nil {
 		return nil, err
 	}
-	earlier, err := c.earlierLedgers(ctx)
-	if err == nil {
-		err = c.list(ctx, c.cluster)
-	}
-	for _, copied := range earlier {
-		key := origin{copied.ID, copied.Copy.Of}
-		ours := copied.Copy.Cluster == c.cluster && archive.SeriesOf(&copied).Purpose() == archive.ForBackup
-		if ours && copied.Entries >= c.known[key].Entries && c.listing.Check(&copied) == nil {
-			c.known[key] = copied
-		}
-	}
+	c.earlier, err = s.readEarlier(ctx, place)
 	return c, err
 }
 
-// earlierLedgers returns those of the newest backup, and of one that has not been finished. If the newest is damaged, this backup
-// uploads everything.
-func (c *copier) earlierLedgers(ctx context.Context) ([]ledgerlist.Ledger, error) {
-	unfinished, err := manifest.ReadUnfinished(ctx, c.store, c.cluster)
-	if err != nil {
-		return nil, err
-	}
-	c.unfinished = len(unfinished) > 0
-	folder, err := manifest.List(ctx, c.store, c.cluster)
-	if err != nil || len(folder.Backups) == 0 {
-		return unfinished, err
-	}
-	m, err := readBackup(ctx, c.store, &folder.Backups[len(folder.Backups)-1])
-	switch {
-	case errors.Is(err, archive.ErrDamaged), errors.Is(err, objectstore.ErrNotFound):
-		return unfinished, nil
-	case err != nil:
-		return nil, err
-	}
-	return append(m.Ledgers(), unfinished...), nil
-}
-
-func readBackup(ctx context.Context, store objectstore.Store, s *manifest.Summary) (*manifest.Manifest, error) {
-	if err := manifest.ReadSummary(ctx, store, s); err != nil {
-		return nil, err
-	}
-	return manifest.Read(ctx, store, s)
-}
-
-func (c *copier) list(ctx context.Context, cluster string) error {
-	if c.listed[cluster] {
-		return nil
-	}
-	c.listed[cluster] = true
-	return c.listing.List(ctx, c.store, archive.ClusterPrefix(cluster))
-}
-
-// transfer is a ledger of a cut that the store lacks in whole or in part.
+// transfer is a ledger of a cut.
 type transfer struct {
+	list   string
 	source ledgerlist.Ledger
-	// base is what the store has; without entries, it only names the series.
-	base  ledgerlist.Ledger
-	bytes int64 // to upload, as far as that is known
-	done  func(ledgerlist.Ledger)
+	done   func(ledgerlist.Ledger)
+
+	// shared is a series that the backup names, or extends. It is nil if the ledger is uploaded from its first entry.
+	shared *need
+	// copied says that shared is not in this store yet, or that nothing proves it to be intact there.
+	copied bool
+	// read has shared verified and repaired before it is used.
+	read bool
 }
 
-// copyAll gives every ledger of the manifest a Copy in the store, and takes its group away.
-func (c *copier) copyAll(ctx context.Context, m *manifest.Manifest) error {
-	var all []*transfer
-	for _, list := range m.Lists {
+func transfersOf(m *manifest.Manifest) (all []*transfer) {
+	for key, list := range m.Lists {
 		for i, l := range list.Ledgers {
-			all = append(all, &transfer{source: l, done: func(copied ledgerlist.Ledger) { list.Ledgers[i] = copied }})
+			all = append(all, &transfer{list: key, source: l, done: func(copied ledgerlist.Ledger) { list.Ledgers[i] = copied }})
 		}
 		if compacted := list.Compacted; compacted != nil && compacted.Entries == 0 {
 			compacted.Group = ledgerlist.NoGroup
 		} else if compacted != nil {
-			all = append(all, &transfer{source: compacted.Ledger(), done: func(copied ledgerlist.Ledger) {
+			all = append(all, &transfer{list: key, source: compacted.Ledger(), done: func(copied ledgerlist.Ledger) {
 				compacted.Group, compacted.Copy = copied.Group, copied.Copy
 			}})
 		}
 	}
-	var small, large []*transfer
-	var total int64
-	for _, t := range all {
-		needed, err := c.plan(ctx, t)
-		switch {
-		case err != nil:
-			return err
-		case !needed:
-		case t.bytes < smallLedger && (t.source.Bytes > 0 || t.source.Entries-t.base.Entries < 100):
-			small = append(small, t)
-		default:
-			large = append(large, t)
-		}
-		total += t.bytes
-	}
-	c.progress.begin(step{"uploading", total, true})
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var both sync.WaitGroup
-	both.Go(func() { c.uploadAll(ctx, cancel, small, smallAtOnce) })
-	c.uploadAll(ctx, cancel, large, largeAtOnce)
-	both.Wait()
-	return context.Cause(ctx)
+	return all
 }
 
-// plan finishes a transfer that needs no upload, and reports whether it needs one.
-func (c *copier) plan(ctx context.Context, t *transfer) (needed bool, _ error) {
-	l := t.source
-	l.Group = ledgerlist.NoGroup
-	if l.Copied() && l.Copy.Store == c.storeName {
-		err := c.checkThere(ctx, &l)
-		if err == nil {
-			t.done(l)
-			return false, nil
-		}
-		if !t.source.OnBookies() || !errors.Is(err, archive.ErrIncomplete) {
-			return false, err
-		}
-	}
-	key := origin{id: l.ID}
-	if !t.source.OnBookies() {
-		key.of = l.Copy.Series
-	}
-	base, found := c.known[key]
-	if found && base.Entries >= l.Entries {
-		l.Copy = base.Copy
-		if base.Entries == l.Entries {
-			l.Bytes = base.Bytes
-		}
-		t.done(l)
-		return false, nil
-	}
-	if !found || base.Copy.Uploads >= maxUploads && base.Bytes < int64(base.Copy.Uploads)*smallLedger {
-		base = ledgerlist.Ledger{Copy: ledgerlist.Copy{Cluster: c.cluster, Series: archive.NewSeries(archive.ForBackup), Of: key.of}}
-	}
-	t.base, t.bytes = base, max(0, l.Bytes-base.Bytes)
-	return true, nil
-}
-
-// checkThere asks again for a series that the listing lacks, since it may have been offloaded after that was made.
-func (c *copier) checkThere(ctx context.Context, l *ledgerlist.Ledger) error {
-	if err := c.list(ctx, l.Copy.Cluster); err != nil || c.listing.Check(l) == nil {
+// copyAll gives every ledger of the manifest a Copy in the store, and takes its group away. It notes those that no copy has.
+func (c *copier) copyAll(ctx context.Context, m *manifest.Manifest) error {
+	state, err := c.service.env.Stores.State(ctx)
+	if err != nil {
 		return err
 	}
-	return archive.CheckListed(ctx, c.store, l)
+	c.checker, err = c.service.newChecker(ctx, state, c.progress)
+	if err != nil {
+		return err
+	}
+	c.missing = map[seriesAt][]manifest.Loss{}
+	all := transfersOf(m)
+	if err := c.planAll(ctx, state, all); err != nil {
+		return err
+	}
+	var uploads []upload
+	var total int64
+	for _, t := range all {
+		bytes, small := t.size()
+		uploads = append(uploads, upload{small, func(ctx context.Context) error { return c.transfer(ctx, t) }})
+		total += bytes
+	}
+	c.progress.begin(step{"uploading", total, true})
+	err = uploadAll(ctx, uploads)
+	c.uploaded.Add(c.checker.repairer.written.Load())
+	for at := range c.missing {
+		m.Missing = append(m.Missing, at.Series)
+	}
+	return err
 }
 
-func (c *copier) uploadAll(ctx context.Context, fail context.CancelCauseFunc, all []*transfer, atOnce int) {
-	jobs.Some(len(all), atOnce, func(i int) {
-		if ctx.Err() != nil {
-			return
-		}
-		err := c.upload(ctx, all[i])
-		for try := 1; err != nil && try < uploadTries && !errors.Is(err, cut.ErrChanged); try++ {
-			if jobs.Receive(ctx, time.After(time.Second<<try/4)) {
-				err = c.upload(ctx, all[i])
-			}
-		}
-		if err != nil {
-			fail(err)
-		}
-	})
+// size returns the bytes to read or write, as far as they are known.
+func (t *transfer) size() (bytes int64, small bool) {
+	entries, bytes := t.source.Entries, t.source.Bytes
+	if t.shared != nil && !t.read {
+		entries, bytes = entries-t.shared.ledger.Entries, max(0, bytes-t.shared.ledger.Bytes)
+	}
+	return bytes, bytes < smallLedger && (t.source.Bytes > 0 || entries < 100)
 }
 
-func (c *copier) upload(ctx context.Context, t *transfer) error {
+func (c *copier) planAll(ctx context.Context, state *tiering.State, all []*transfer) error {
+	var shared []*need
+	for _, t := range all {
+		c.plan(state, t)
+		if t.shared != nil {
+			t.shared.users = []user{{list: t.list, entries: t.shared.ledger.Entries}}
+			shared = append(shared, t.shared)
+		}
+	}
+	listing, err := listAll(ctx, c.place, ledgersOf(shared))
+	for _, t := range all {
+		if t.shared == nil {
+			continue
+		}
+		l := &t.shared.ledger
+		if l.Entries < t.source.Entries && !c.mayExtend(l, listing) {
+			t.shared = nil
+			continue
+		}
+		_, damaged := c.checker.recorded[damagedKey(seriesOf(l))]
+		t.read = t.copied || damaged || listing.Check(l) != nil
+	}
+	if c.service.opts.VerifyRate > 0 {
+		sample(all)
+	}
+	return err
+}
+
+// plan finds the series that has a ledger, or its beginning.
+func (c *copier) plan(state *tiering.State, t *transfer) {
 	l := t.source
-	l.Group, l.Copy = ledgerlist.NoGroup, t.base.Copy
+	l.Group = ledgerlist.NoGroup
+	if !l.Copied() {
+		if base, found := c.earlier.fromBookies[l.ID]; found && base.Entries <= l.Entries {
+			listed := base
+			listed.Group = t.source.Group
+			t.shared = &need{ledger: base, listed: listed}
+		}
+		return
+	}
+	l.Copy = state.Resolve(l.Copy)
+	l.Copy.Of = l.Copy.Series
+	// Objects in another cluster's folder are held if they were restored. If they were offloaded during a separation, they may not be.
+	if l.Copy.Store != c.place.Name || l.Copy.Cluster != c.place.Cluster && t.source.OnBookies() {
+		l = c.place.Home().Of(l)
+		t.copied = c.earlier.copied[archive.SeriesOf(&l)].Entries < l.Entries
+	}
+	t.shared = &need{ledger: l, listed: t.source}
+}
+
+func (c *copier) mayExtend(base *ledgerlist.Ledger, listing archive.Listing) bool {
+	fragmented := base.Copy.Uploads >= maxUploads && base.Bytes < int64(base.Copy.Uploads)*smallLedger
+	return !c.forked && !fragmented && listing.EndsWith(base)
+}
+
+// sample chooses some shared series to be read, first among those that the bookies can replace.
+func sample(all []*transfer) {
+	shared := slices.DeleteFunc(slices.Clone(all), func(t *transfer) bool { return t.shared == nil || t.read })
+	rand.Shuffle(len(shared), func(i, j int) { shared[i], shared[j] = shared[j], shared[i] })
+	slices.SortStableFunc(shared, func(a, b *transfer) int { return cmp.Compare(min(b.source.Group, 1), min(a.source.Group, 1)) })
+	bytes, ledgers := int64(sampleBytes), sampleLedgers
+	for _, t := range shared {
+		if size := t.shared.ledger.Bytes; size <= bytes && ledgers > 0 {
+			t.read = true
+			bytes -= size
+			ledgers--
+		}
+	}
+}
+
+func (c *copier) transfer(ctx context.Context, t *transfer) error {
+	if t.read {
+		whole, err := c.readShared(ctx, t)
+		if err != nil {
+			return err
+		}
+		if !whole && t.source.OnBookies() {
+			t.shared = nil
+		}
+	}
+	if t.shared == nil || t.shared.ledger.Entries < t.source.Entries {
+		return withRetries(ctx, func() error { return c.upload(ctx, t) }, func(err error) bool { return errors.Is(err, cut.ErrChanged) })
+	}
+	l := t.source
+	l.Group, l.Copy, l.Bytes = ledgerlist.NoGroup, t.shared.ledger.Copy, t.shared.ledger.Bytes
+	c.finish(ctx, t, l)
+	return nil
+}
+
+// readShared reports whether a series is whole now. One that only a store should have, and that none has, is missing from the
+// backup. The backup still names it, so that it is complete if the objects come back.
+func (c *copier) readShared(ctx context.Context, t *transfer) (whole bool, _ error) {
+	var found *archive.Damage
+	err := withRetries(ctx, func() (err error) {
+		found, err = c.checker.repairer.makeWhole(ctx, c.place, t.shared)
+		return err
+	}, isCertainLoss)
+	lost, stays := errors.AsType[*unrepaired](err)
+	if stays && !t.source.OnBookies() {
+		c.mu.Lock()
+		at := seriesOf(&t.shared.ledger)
+		c.missing[at] = append(c.missing[at], t.shared.losses(lost)...)
+		c.mu.Unlock()
+	}
+	if t.copied && stays {
+		listed := t.source
+		listed.Copy = c.checker.repairer.state.Resolve(listed.Copy)
+		c.service.Suspect(listed)
+		return false, nil
+	}
+	if t.copied {
+		return err == nil, err
+	}
+	return err == nil, c.checker.settle(ctx, t.shared, found, err)
+}
+
+// upload writes the entries that the shared series lacks, or all of them to a new one.
+func (c *copier) upload(ctx context.Context, t *transfer) error {
+	base := ledgerlist.Ledger{Copy: ledgerlist.Copy{Cluster: c.place.Cluster, Series: archive.NewSeries(archive.ForBackup)}}
+	if t.shared != nil {
+		base = t.shared.ledger
+	}
+	l, stores := t.source, c.service.env.Stores
+	l.Group, l.Copy = ledgerlist.NoGroup, base.Copy
 	upload := archive.Upload{
-		Store: c.store, Ledger: l, From: ledger.EntryID(t.base.Entries), Source: c.stores.Source(t.source), Progress: c.progress.add,
+		Store: c.place, Ledger: l, From: ledger.EntryID(base.Entries), Source: stores.Source(t.source), Progress: c.progress.add,
 	}
 	bytes, err := upload.Run(ctx)
 	if errors.Is(err, archive.ErrDamaged) {
-		c.stores.NoteFailure(c.storeName, err)
+		stores.NoteFailure(c.place.Name, err)
 	}
 	if err != nil {
 		return cut.ChangedIfGone(err)
 	}
-	l.Bytes, l.Copy = t.base.Bytes+bytes, upload.Ledger.Copy
-	l.Copy.Store, l.Copy.At, l.Copy.Uploads = c.storeName, time.Now().UnixMilli(), l.Copy.Uploads+1
+	l.Bytes, l.Copy = base.Bytes+bytes, upload.Ledger.Copy
+	l.Copy.Store, l.Copy.At, l.Copy.Uploads = c.place.Name, time.Now().UnixMilli(), l.Copy.Uploads+1
 	c.uploaded.Add(bytes)
+	c.finish(ctx, t, l)
+	return nil
+}
+
+func (c *copier) finish(ctx context.Context, t *transfer, l ledgerlist.Ledger) {
 	c.mu.Lock()
 	t.done(l)
-	c.known[origin{l.ID, l.Copy.Of}] = l
+	if c.missing[seriesOf(&l)] == nil {
+		c.earlier.add(l)
+	}
 	save := time.Since(c.saved) >= saveEvery
 	if save {
 		c.saved = time.Now()
@@ -257,39 +286,40 @@ func (c *copier) upload(ctx context.Context, t *transfer) error {
 	if save {
 		c.saveUnfinished(ctx)
 	}
-	return nil
 }
 
 // saveUnfinished lets the next backup go on with what this one has uploaded. If it fails, that is uploaded again.
 func (c *copier) saveUnfinished(ctx context.Context) {
-	if c.uploaded.Load() == 0 || c.lease.renew(ctx) != nil {
+	nothing := c.uploaded.Load() == 0 && (c.checker == nil || c.checker.repairer.written.Load() == 0)
+	if nothing || c.lease.renew(ctx) != nil {
 		return
 	}
 	c.mu.Lock()
-	ledgers := slices.Collect(maps.Values(c.known))
-	c.unfinished = true
+	ledgers := slices.AppendSeq(slices.Collect(maps.Values(c.earlier.fromBookies)), maps.Values(c.earlier.copied))
+	c.earlier.unfinished = true
 	c.mu.Unlock()
-	_ = manifest.WriteUnfinished(ctx, c.store, c.cluster, ledgers)
+	_ = c.service.writeUnfinished(ctx, c.place, ledgers)
 }
 
 // publish renews the lease around the summary. So no collector has run since the first upload, and none has missed the backup.
 func (c *copier) publish(ctx context.Context, summary *manifest.Summary, m *manifest.Manifest) error {
 	c.progress.begin(step{text: "writing the manifest"})
 	steps := []func() error{
-		func() error { return manifest.Write(ctx, c.store, summary, m) },
+		func() error { return manifest.Write(ctx, c.place, summary, m) },
+		func() error { return c.service.noteTaken(ctx, summary.ID) },
 		func() error { return c.lease.renew(ctx) },
-		func() error { return manifest.Publish(ctx, c.store, summary) },
+		func() error { return manifest.Publish(ctx, c.place, summary) },
 		func() error { return c.lease.renew(ctx) },
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
-			_ = manifest.Delete(context.WithoutCancel(ctx), c.store, summary) // what is not known to be good must not be listed
+			_ = manifest.Delete(context.WithoutCancel(ctx), c.place, summary) // what is not known to be good must not be listed
 			c.saveUnfinished(ctx)
 			return err
 		}
 	}
-	if c.unfinished {
-		_ = manifest.WriteUnfinished(ctx, c.store, c.cluster, nil) // else the next backup removes it
+	if c.earlier.unfinished {
+		_ = c.service.writeUnfinished(ctx, c.place, nil) // else the next backup removes it
 	}
 	return nil
 }

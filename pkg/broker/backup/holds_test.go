@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"geminga/pkg/broker/backup"
 	"geminga/pkg/messaging/archive"
@@ -96,7 +95,7 @@ func TestTheMendingOfAHoldFailsAtEveryRequest(t *testing.T) {
 		_, err := holder.Backups.Start(t.Context(), pruning)
 		holder.must(err)
 		source.crash() // its requests must not count
-		brokertest.Elapse(40 * time.Minute)
+		brokertest.Elapse(check)
 		did := happened()
 		source.start()
 		holder.restart()

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,6 +16,8 @@ import (
 
 	"geminga/pkg/broker/backup/manifest"
 	"geminga/pkg/broker/backup/restore"
+	"geminga/pkg/broker/tiering"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -43,6 +46,14 @@ const (
 	Prune   Kind = "prune"
 	Restore Kind = "restore"
 	Release Kind = "release"
+
+	Repair     Kind = "repair"
+	AcceptLoss Kind = "acceptLoss"
+	Move       Kind = "move"
+	Adopt      Kind = "adopt"
+	Disown     Kind = "disown"
+	TakeOver   Kind = "takeOver"
+	Separate   Kind = "separate"
 )
 
 // Request asks for a job.
@@ -56,6 +67,19 @@ type Request struct {
 	// Holder is the UUID of a cluster that is gone, and whose holds are to be released.
 	Holder string `json:"holder,omitempty"`
 	restore.Request
+
+	// Cluster is the UUID of the one to adopt or to disown.
+	Cluster string `json:"cluster,omitempty"`
+	// From and To are the stores of a move. Lost lets it go on without what cannot be read.
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
+	Lost bool   `json:"lost,omitempty"`
+	// All makes a repair read every object.
+	All bool `json:"all,omitempty"`
+	// Force separates a cluster that knows of no fork.
+	Force bool `json:"force,omitempty"`
+	// Series are those of the losses that are accepted.
+	Series []string `json:"series,omitempty"`
 }
 
 // Job is a request that a broker works on, or has worked on.
@@ -70,7 +94,8 @@ type Job struct {
 	InBytes bool   `json:"inBytes,omitempty"`
 
 	Error string `json:"error,omitempty"`
-	// Cause is notFound, inTheWay or invalid for an error that the caller can mend.
+	// Cause is notFound, inTheWay, invalid or conflict for an error that the caller can correct. It is incomplete if the job has done
+	// all but what is Missing, and repaired if a verification has found damage and has replaced it.
 	Cause string `json:"cause,omitempty"`
 	Result
 }
@@ -80,6 +105,26 @@ type Result struct {
 	Backup    *manifest.Summary `json:"backup,omitempty"`
 	Restored  *Restored         `json:"restored,omitempty"`
 	Collected *Collected        `json:"collected,omitempty"`
+	Checked   *Checked          `json:"checked,omitempty"`
+	Moved     *Moved            `json:"moved,omitempty"`
+	Notes     []string          `json:"notes,omitempty"`
+	// Missing has the first of MissingLedgers, and Dropped the first of those whose loss was accepted.
+	Missing        []manifest.Loss `json:"missing,omitempty"`
+	MissingLedgers int             `json:"missingLedgers,omitempty"`
+	Dropped        []manifest.Loss `json:"dropped,omitempty"`
+}
+
+// maxReported bounds the losses in a job and in the summary of a backup.
+const maxReported = 1000
+
+var errIncomplete = errors.New("has everything else")
+
+// incomplete returns the error of a job that has done all that it could.
+func incomplete(what string, missing []manifest.Loss) error {
+	if len(missing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("objects of %s are damaged or missing; %s %w", manifest.NamesOf(missing), what, errIncomplete)
 }
 
 // progress is written by a job and read by its reporter.
@@ -101,28 +146,51 @@ func (p *progress) begin(s step) {
 
 func (p *progress) add(n int64) { p.done.Add(n) }
 
+var clusterID = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+
+// required returns the field that a kind of job cannot do without, and whether it is set.
+func (r *Request) required() (name string, set, known bool) {
+	switch r.Kind {
+	case Verify, Restore:
+		return "backup", r.Backup != "", true
+	case Release:
+		return "holder", r.Holder != "", true
+	case Adopt, Disown:
+		return "cluster", clusterID.MatchString(r.Cluster), true
+	case Move:
+		return "stores as from and to", r.From != "" && r.To != "", true
+	case AcceptLoss:
+		return "series", len(r.Series) > 0, true
+	}
+	return "", true, slices.Contains([]Kind{Take, Prune, Repair, TakeOver, Separate}, r.Kind)
+}
+
 func (r *Request) check() error {
-	switch {
-	case !slices.Contains([]Kind{Take, Verify, Prune, Restore, Release}, r.Kind):
-		return fmt.Errorf("%w: its kind must be backup, verify, prune, restore or release", ErrBadRequest)
-	case (r.Kind == Verify || r.Kind == Restore) && r.Backup == "":
-		return fmt.Errorf("%w: it names no backup", ErrBadRequest)
-	case r.Kind == Release && r.Holder == "":
-		return fmt.Errorf("%w: it names no holder", ErrBadRequest)
+	switch name, set, known := r.required(); {
+	case !known:
+		return fmt.Errorf("%w: its kind must be backup, verify, prune, restore, release, repair, acceptLoss, move, adopt, disown, "+
+			"takeOver or separate", ErrBadRequest)
+	case !set:
+		return fmt.Errorf("%w: it names no %s", ErrBadRequest, name)
 	case r.OlderThanSeconds < 0 || r.OlderThanSeconds > math.MaxInt64/int64(time.Second):
 		return fmt.Errorf("%w: olderThanSeconds is %d", ErrBadRequest, r.OlderThanSeconds)
 	}
 	return r.Request.Check()
 }
 
+const waitingForLease = "waiting for another job"
+
 // Start begins a job on this broker. It goes on without its caller, and waits for others that need the lease.
 func (s *Service) Start(ctx context.Context, r Request) (Job, error) {
-	name, _, err := s.store(r.Store)
-	if err = cmp.Or(r.check(), err); err != nil {
+	if err := r.check(); err != nil {
 		return Job{}, err
 	}
-	r.Store = name
-	job := Job{ID: strings.ToLower(rand.Text()), Kind: r.Kind, Running: true, Step: "waiting for another job"}
+	_, place, err := s.store(ctx, r.Store)
+	if err != nil {
+		return Job{}, err
+	}
+	r.Store = place.Name
+	job := Job{ID: strings.ToLower(rand.Text()), Kind: r.Kind, Running: true, Step: waitingForLease}
 	if err := s.report(ctx, &job); err != nil {
 		return Job{}, err
 	}
@@ -151,51 +219,103 @@ func (s *Service) runJob(job Job, r *Request) {
 	var result Result
 	ended := make(chan error, 1)
 	go func() { ended <- s.do(s.life, r, &p, &result) }()
-	for job.Running {
+	for reported := time.Now(); job.Running; {
+		before := job
 		select {
 		case err := <-ended:
-			job.Running, job.Result, job.Error, job.Cause = false, result, textOf(err), causeOf(err)
+			job.Running, job.Result, job.Error, job.Cause = false, result.shortened(), textOf(err), causeOf(err)
 		case <-time.After(reportEvery):
 		}
 		if now := p.step.Load(); now != nil {
 			job.Step, job.Total, job.InBytes, job.Done = now.text, now.total, now.inBytes, p.done.Load()
 		}
-		_ = s.report(s.life, &job) // the next report makes up for it, or the job counts as ended with its broker
+		if !job.Running || job.Step != before.Step || job.Done != before.Done || time.Since(reported) > silentAfter/6 {
+			_ = s.report(s.life, &job) // the next report makes up for it, or the job counts as ended with its broker
+			reported = time.Now()
+		}
 	}
 	if job.Error != "" {
 		s.env.Logger.Warn("a job on backups has failed", "kind", job.Kind, "reason", job.Error)
 	}
 }
 
+func (r Result) shortened() Result {
+	r.MissingLedgers = max(r.MissingLedgers, len(r.Missing))
+	r.Missing, r.Dropped = r.Missing[:min(len(r.Missing), maxReported)], r.Dropped[:min(len(r.Dropped), maxReported)]
+	return r
+}
+
+var causeTable = []struct {
+	cause string
+	errs  []error
+}{
+	{"incomplete", []error{errIncomplete}},
+	{"repaired", []error{errRepaired}},
+	{"notFound", []error{manifest.ErrNoBackup, restore.ErrNothing, errNoHolds, tiering.ErrNoCluster, tiering.ErrUnknownStore}},
+	{"inTheWay", []error{restore.ErrInTheWay}},
+	{"invalid", []error{restore.ErrBadScope, ErrBadRequest, tiering.ErrBadMove, tiering.ErrBadAdoption, ledger.ErrLargeIDs}},
+	{"conflict", []error{tiering.ErrForked, tiering.ErrStillRunning}},
+}
+
 func causeOf(err error) string {
-	switch {
-	case errors.Is(err, manifest.ErrNoBackup), errors.Is(err, restore.ErrNothing), errors.Is(err, errNoHolds):
-		return "notFound"
-	case errors.Is(err, restore.ErrInTheWay):
-		return "inTheWay"
-	case errors.Is(err, restore.ErrBadScope), errors.Is(err, ErrBadRequest):
-		return "invalid"
+	for _, row := range causeTable {
+		if slices.ContainsFunc(row.errs, func(target error) bool { return errors.Is(err, target) }) {
+			return row.cause
+		}
 	}
 	return ""
 }
 
-func (s *Service) do(ctx context.Context, r *Request, p *progress, result *Result) (err error) {
-	if r.Kind == Verify {
-		result.Backup, err = s.verify(ctx, r, p)
+func (s *Service) do(ctx context.Context, r *Request, p *progress, result *Result) error {
+	switch r.Kind {
+	case Verify:
+		return s.verify(ctx, r, p, result)
+	case Repair:
+		return s.repair(ctx, r, p, result)
+	case Move:
+		return s.move(ctx, r, p, result)
+	}
+	err := s.withLease(ctx, func(ctx context.Context, l *lease) error { return s.doWithLease(ctx, l, r, p, result) })
+	switch {
+	case r.Kind == Take && result.Backup != nil && r.Store == s.env.Stores.KnownState().Current(s.opts.Store):
+		if _, _, wanted := s.secondCopies(s.env.Stores.KnownState()); wanted {
+			if failure := s.duplicate(ctx, p); failure != nil {
+				result.Notes = append(result.Notes, "Some ledgers have no second copy yet: "+textOf(failure))
+			}
+		}
+	case r.Kind == Prune && len(s.knownLosses()) > 0:
+		_, _ = s.check(ctx, false, p) // what was damaged may be gone now; if this fails, the next check finds that
+	}
+	return err
+}
+
+func (s *Service) doWithLease(ctx context.Context, l *lease, r *Request, p *progress, result *Result) (err error) {
+	switch r.Kind {
+	case Take:
+		result.Backup, err = s.take(ctx, l, r.Store, p)
+		if result.Backup != nil {
+			result.Missing, result.MissingLedgers = result.Backup.Missing, result.Backup.MissingLedgers
+		}
+	case Restore:
+		err = s.restore(ctx, l, r, p, result)
+	case Prune, Release:
+		p.begin(step{text: "looking for objects that nothing needs"})
+		result.Collected, err = s.collect(ctx, l, *r)
+	case AcceptLoss:
+		err = s.acceptLoss(ctx, r, p, result)
+	default:
+		err = s.decide(ctx, r, p)
+	}
+	return err
+}
+
+func (s *Service) repair(ctx context.Context, r *Request, p *progress, result *Result) (err error) {
+	result.Checked, err = s.check(ctx, r.All, p)
+	result.Missing = result.Checked.missing()
+	if err = errors.Join(err, s.duplicate(ctx, p)); err != nil {
 		return err
 	}
-	return s.withLease(ctx, func(ctx context.Context, l *lease) error {
-		switch r.Kind {
-		case Take:
-			result.Backup, err = s.take(ctx, l, r.Store, p)
-		case Restore:
-			result.Backup, result.Restored, err = s.restore(ctx, l, r, p)
-		default:
-			p.begin(step{text: "looking for objects that nothing needs"})
-			result.Collected, err = s.prune(ctx, l, r)
-		}
-		return err
-	})
+	return incomplete("the cluster", result.Missing)
 }
 
 // Job returns one that any broker has started.

@@ -34,7 +34,7 @@ func atEveryRequest(t *testing.T, least int, story func(t *testing.T, n int, m m
 }
 
 func TestOffloadingFailsAtEveryRequest(t *testing.T) {
-	atEveryRequest(t, 12, func(t *testing.T, n int, m mishap) bool {
+	atEveryRequest(t, 8, func(t *testing.T, n int, m mishap) bool {
 		s := newSite(t, "a", &storetest.Store{}, offloadsAtOnce)
 		s.publish(orders, 0, 6)
 		s.objects.SetDelay(10 * time.Millisecond)

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"geminga/pkg/broker/backup/manifest"
 	"geminga/pkg/broker/backup/restore"
 	"geminga/pkg/broker/metastore"
+	"geminga/pkg/broker/tiering"
 	"geminga/pkg/messaging/archive"
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/metadata"
@@ -27,71 +27,124 @@ type Restored struct {
 	Notes      []string `json:"notes,omitempty"`
 }
 
-func (s *Service) plan(ctx context.Context, r *Request, summary *manifest.Summary, m *manifest.Manifest) (*restore.Plan, error) {
+func (s *Service) plan(ctx context.Context, r *Request, b *opened) (*restore.Plan, error) {
+	lastLedgers, err := tiering.LastLedgers(ctx, b.place)
+	if err != nil {
+		return nil, err
+	}
 	now, err := cut.ReadMetadata(ctx, s.env.Metadata)
 	if err != nil {
 		return nil, err
 	}
 	return restore.New(&restore.Input{
-		Request: r.Request, Backup: summary, Manifest: m, Store: cmp.Or(r.Store, s.opts.Store), Cluster: now,
-		ClusterName: s.env.ClusterName, Now: time.Now(),
+		Request: r.Request, Backup: b.summary, Manifest: b.manifest, Store: b.place.Name, Cluster: now,
+		OwnBackup: b.summary.Cluster == b.place.Cluster, LastLedgers: lastLedgers, ClusterName: s.env.ClusterName, Now: time.Now(),
 	})
 }
 
-func (s *Service) restore(ctx context.Context, l *lease, r *Request, p *progress) (*manifest.Summary, *Restored, error) {
+func (s *Service) restore(ctx context.Context, l *lease, r *Request, p *progress, result *Result) error {
 	if err := s.env.Stores.CheckBrokers(); err != nil {
-		return nil, nil, err
+		return err
 	}
 	p.begin(step{text: "reading the manifest"})
-	_, summary, m, err := s.open(ctx, r)
+	b, err := s.open(ctx, r)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	plan, err := s.plan(ctx, r, summary, m)
-	if err == nil {
-		p.begin(step{text: "looking for the objects"})
-		err = s.hold(ctx, r.Store, summary, plan.Ledgers)
-	}
-	if err == nil {
-		err = s.commit(ctx, l, plan.Txns, p)
-	}
+	plan, err := s.plan(ctx, r, b)
 	if err != nil {
-		return nil, nil, err
+		return err
+	}
+	p.begin(step{text: "looking for the objects"})
+	if err := s.hold(ctx, b, plan); err != nil {
+		return err
+	}
+	missing, err := s.findMissing(ctx, b, plan, p)
+	if err != nil {
+		return err
+	}
+	if err := s.commit(ctx, l, plan.Txns, p); err != nil {
+		return err
 	}
 	p.begin(step{text: "giving the topics to brokers", total: int64(len(plan.Partitions))})
 	jobs.All(len(plan.Partitions), func(i int) {
 		_ = s.env.Locate(ctx, plan.Partitions[i]) // otherwise its first client does that
 		p.add(1)
 	})
-	s.env.Logger.Info("backup restored", "id", summary.ID, "only", r.Only, "as", r.As, "partitions", len(plan.Partitions))
-	return summary, &Restored{len(plan.Partitions), plan.Bytes, slices.Concat(summary.Warnings, plan.Notes)}, nil
+	s.env.Logger.Info("backup restored", "id", b.summary.ID, "only", r.Only, "as", r.As, "partitions", len(plan.Partitions))
+	notes := slices.Concat(b.summary.Warnings, plan.Notes, s.afterRestore(ctx, b, len(plan.Ledgers) > 0))
+	result.Backup, result.Restored, result.Missing = b.summary, &Restored{len(plan.Partitions), plan.Bytes, notes}, missing
+	if len(missing) > 0 {
+		_, _ = s.check(ctx, false, p) // it records the losses; if it fails, the next one does
+	}
+	return incomplete("the restore", missing)
 }
 
-// hold makes sure that the objects of the ledgers are there, and that the cluster which has written them keeps them.
-func (s *Service) hold(ctx context.Context, storeName string, summary *manifest.Summary, ledgers []ledgerlist.Ledger) error {
-	store, err := s.env.Stores.Recognize(ctx, storeName)
+// hold makes the cluster that owns the restored objects keep them.
+func (s *Service) hold(ctx context.Context, b *opened, plan *restore.Plan) error {
+	place, err := s.env.Stores.Recognize(ctx, b.place.Name)
 	if err != nil {
 		return err
 	}
-	uuid, err := s.env.Stores.UUID(ctx)
+	if err := s.env.Stores.History.RaiseLedgerCounter(ctx, plan.LeastLedger); err != nil {
+		return err
+	}
+	if _, err := s.env.Stores.History.Claim(ctx, place); err != nil {
+		return err
+	}
+	series := make([]archive.Series, len(plan.Ledgers))
+	for i := range plan.Ledgers {
+		series[i] = archive.SeriesOf(&plan.Ledgers[i])
+	}
+	if err := manifest.WriteHolds(ctx, place, place.Cluster, series); err != nil {
+		return err
+	}
+	return manifest.ReadSummary(ctx, place, b.summary) // its cluster has not pruned it before the hold was there
+}
+
+// findMissing returns the restored ledgers that the store lacks, or that are known to be damaged, and that no other copy has. They
+// are restored all the same: their readers wait, and skip nothing, until the objects are back or an operator accepts the loss.
+func (s *Service) findMissing(ctx context.Context, b *opened, plan *restore.Plan, p *progress) ([]manifest.Loss, error) {
+	listing, err := listAll(ctx, b.place, plan.Ledgers)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	series := make([]archive.Series, len(ledgers))
-	for i := range ledgers {
-		series[i] = archive.SeriesOf(&ledgers[i])
+	recorded, err := s.recorded(ctx)
+	if err != nil {
+		return nil, err
 	}
-	if err := manifest.WriteHolds(ctx, store, uuid, series); err != nil {
-		return err
+	all, wasMissing, doubtful := b.needs(), b.manifest.MissingSet(), needs{}
+	for i := range plan.Ledgers {
+		at := seriesOf(&plan.Ledgers[i])
+		if _, damaged := recorded[damagedKey(at)]; damaged || wasMissing[at.Series] || listing.Check(&plan.Ledgers[i]) != nil {
+			doubtful[at] = all[at]
+			s.Suspect(plan.Ledgers[i])
+		}
 	}
-	if err := manifest.ReadSummary(ctx, store, summary); err != nil { // its cluster has not pruned it before the hold was there
-		return err
+	missing, err := s.repairAll(ctx, b, doubtful.sorted(), p)
+	for i := range missing {
+		missing[i].Live = true
 	}
-	listing, err := listAll(ctx, store, ledgers)
-	for i := 0; err == nil && i < len(ledgers); i++ {
-		err = listing.Check(&ledgers[i])
+	return missing, err
+}
+
+// afterRestore begins the second copy of the restored ledgers, and returns what the operator has left to do.
+func (s *Service) afterRestore(ctx context.Context, b *opened, hasLedgers bool) (notes []string) {
+	if !hasLedgers {
+		return nil
 	}
-	return err
+	if of, in, wanted := s.secondCopies(b.state); wanted && of == b.place.Name {
+		_ = s.editStatus(ctx, func(st *Status) { st.Duplicated = time.Time{} }) // so that the leader goes on if this broker stops
+		s.running.Go(func() { s.warn("some ledgers have no second copy yet", s.duplicate(s.life, &progress{})) })
+		notes = append(notes, fmt.Sprintf("The brokers now copy the restored messages to the store %q, so that there are two copies. "+
+			"geminga stores repair waits for that.", in))
+	}
+	if source := b.summary.Cluster; source != b.place.Cluster {
+		if adoptions, err := tiering.AdoptionsIn(ctx, b.place); err == nil && !slices.Contains(adoptions.Adopted, source) {
+			notes = append(notes, "If the cluster that took this backup is gone for good, run: geminga stores adopt "+source)
+		}
+	}
+	return notes
 }
 
 func (s *Service) commit(ctx context.Context, l *lease, txns []metadata.Txn, p *progress) error {
@@ -132,20 +185,17 @@ func (s *Service) GroupOffsets(ctx context.Context, r Request) ([]GroupOffset, e
 	if read == nil {
 		return offsets, nil
 	}
-	name, _, err := s.store(r.Store)
+	b, err := s.open(ctx, &r)
 	if err != nil {
 		return nil, err
 	}
-	_, summary, m, err := s.open(ctx, &r)
+	plan, err := s.plan(ctx, &r, b)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := s.plan(ctx, &r, summary, m)
-	if err != nil {
-		return nil, err
-	}
+	m := b.manifest
 	source := func(l ledgerlist.Ledger) archive.Source {
-		l.Copy.Store = name
+		l.Copy.Store = b.place.Name
 		return s.env.Stores.Source(l)
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.Lists)) {
@@ -156,7 +206,7 @@ func (s *Service) GroupOffsets(ctx context.Context, r Request) ([]GroupOffset, e
 			return cut.Replay(ctx, m.Lists[key], source, apply)
 		}, m.Committing)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", key, err)
+			return nil, fmt.Errorf("%s: %w", manifest.NameOf(key), err)
 		}
 		for _, o := range all {
 			if to, restored := plan.Topics[o.TopicID]; restored {

@@ -178,7 +178,7 @@ func TestRestoresFailAtEveryRequest(t *testing.T) {
 		happened := other.at(n, m)
 		_, err := other.Backups.Start(t.Context(), request)
 		s.must(err)
-		brokertest.Elapse(40 * time.Minute)
+		brokertest.Elapse(50 * time.Second) // a request that hangs has ended, and the first check has not begun
 		did := happened()
 		other.restart()
 		if job := other.try(request); job.Error != "" && !strings.Contains(job.Error, "already") {

@@ -23,7 +23,6 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/storage/objectstore"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -37,6 +36,10 @@ type Options struct {
 	Retention time.Duration
 	// CollectInterval is objectStoreCollectIntervalSeconds. The default is an hour.
 	CollectInterval time.Duration
+	// VerifyRate is objectStoreVerifyBytesPerSecond. With 0, objects are read only on request.
+	VerifyRate int64
+	// VerifyInterval is objectStoreVerifyIntervalSeconds. The default is a day.
+	VerifyInterval time.Duration
 }
 
 // Env is what the service needs from its broker.
@@ -52,6 +55,8 @@ type Env struct {
 	IsLeader func() bool
 	// Locate gives a topic's bundle an owner, whose sweeper then applies the topic's policies.
 	Locate func(context.Context, naming.TopicName) error
+	// Unload closes a topic if this broker has it open.
+	Unload func(context.Context, naming.TopicName)
 
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
@@ -65,6 +70,16 @@ type Status struct {
 	Collected   time.Time         `json:"collected,omitzero"`  // when objects were last collected
 	// CollectError says why that has failed.
 	CollectError string `json:"collectError,omitempty"`
+
+	// Checked is when the stores were last asked for all that the cluster needs.
+	Checked    time.Time `json:"checked,omitzero"`
+	CheckError string    `json:"checkError,omitempty"`
+	// Duplicated is when the ledgers that have their only copy in the store of the backups were last copied to another.
+	Duplicated     time.Time `json:"duplicated,omitzero"`
+	DuplicateError string    `json:"duplicateError,omitempty"`
+	// Verified is when the last Pass began that has read everything.
+	Verified time.Time `json:"verified,omitzero"`
+	Pass     Pass      `json:"pass,omitzero"`
 }
 
 // Service is the part of one broker. Its methods may be called from any goroutine; those with a context block.
@@ -76,12 +91,18 @@ type Service struct {
 	groups  atomic.Pointer[GroupReader]
 	running sync.WaitGroup // the jobs
 
+	repaired    atomic.Int64  // ledgers
+	suspected   chan struct{} // holds one while there are suspects
+	duplicating chan struct{} // holds one while second copies are made
+
 	mu struct {
 		sync.Mutex
 		status   Status
 		synced   bool
 		deferred map[string]bool      // keys
 		jobs     map[string]time.Time // when this broker has last seen each change, by key
+		damaged  map[string][]manifest.Loss
+		suspects map[seriesAt]bool
 	}
 }
 
@@ -93,8 +114,13 @@ func New(o Options, env Env) (*Service, error) {
 		return nil, fmt.Errorf("backupStore: %w", err)
 	}
 	o.CollectInterval = cmp.Or(o.CollectInterval, time.Hour)
-	s := &Service{opts: o, env: env, life: env.Metadata.Life.Context, started: time.Now()}
+	o.VerifyInterval = cmp.Or(o.VerifyInterval, 24*time.Hour)
+	s := &Service{
+		opts: o, env: env, life: env.Metadata.Life.Context, started: time.Now(),
+		suspected: make(chan struct{}, 1), duplicating: make(chan struct{}, 1),
+	}
 	s.mu.deferred, s.mu.jobs = map[string]bool{}, map[string]time.Time{}
+	s.mu.damaged, s.mu.suspects = map[string][]manifest.Loss{}, map[seriesAt]bool{}
 	return s, s.setUpMetrics()
 }
 
@@ -103,9 +129,13 @@ func (s *Service) Options() Options { return s.opts }
 
 // Changed is the callback of a watch on metadata.BackupPrefix.
 func (s *Service) Changed(items []metadata.Item, synced bool) {
+	for _, item := range items {
+		s.env.Stores.Changed(item)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.synced = s.mu.synced || synced
+	wasSynced := s.mu.synced
+	s.mu.synced = wasSynced || synced
 	for _, item := range items {
 		switch {
 		case item.Key == gate.LeaseKey:
@@ -115,6 +145,11 @@ func (s *Service) Changed(items []metadata.Item, synced bool) {
 		case item.Version == 0:
 			delete(s.mu.deferred, item.Key)
 			delete(s.mu.jobs, item.Key)
+			delete(s.mu.damaged, item.Key)
+		case item.Key == reopenKey && wasSynced:
+			go s.reopenHere(item.Value)
+		case strings.HasPrefix(item.Key, damagedPrefix):
+			s.mu.damaged[item.Key] = decodeLosses(item)
 		case strings.HasPrefix(item.Key, gate.DeferredPrefix):
 			s.mu.deferred[item.Key] = true
 		case strings.HasPrefix(item.Key, jobsPrefix):
@@ -141,7 +176,6 @@ func (s *Service) KnownStatus() Status {
 	return s.mu.status
 }
 
-// editStatus is for the holder of the lease.
 func (s *Service) editStatus(ctx context.Context, edit func(*Status)) error {
 	return s.env.Metadata.Retry(ctx, func(ctx context.Context) error {
 		item, err := s.env.Metadata.Get(ctx, statusKey)
@@ -171,22 +205,35 @@ func due(last time.Time, failure string, interval time.Duration) bool {
 	return interval > 0 && time.Since(last) >= interval
 }
 
-// Run takes the backups and collects the objects that are due, until the broker closes. Then it waits for the jobs.
+func (s *Service) tick() time.Duration {
+	return min(time.Minute, s.opts.CollectInterval, s.opts.VerifyInterval, cmp.Or(s.opts.Interval/4, time.Hour))
+}
+
+// leads reports that this broker does the scheduled work, and returns the status by which that is due.
+func (s *Service) leads() (Status, bool) {
+	s.mu.Lock()
+	status, synced := s.mu.status, s.mu.synced
+	s.mu.Unlock()
+	return status, synced && s.env.IsLeader() && !s.env.Metadata.Life.Leaving.Load()
+}
+
+// Run takes the backups, collects the objects and does the upkeep that are due, until the broker closes. Then it waits for the jobs.
 func (s *Service) Run() {
 	defer s.running.Wait()
-	tick := min(time.Minute, s.opts.CollectInterval, cmp.Or(s.opts.Interval/4, time.Hour))
-	for jobs.Receive(s.life, time.After(tick)) {
-		s.mu.Lock()
-		status, synced, deferred := s.mu.status, s.mu.synced, len(s.mu.deferred) > 0
-		s.mu.Unlock()
-		if !synced || !s.env.IsLeader() || s.env.Metadata.Life.Leaving.Load() {
+	s.running.Go(s.keepChecking)
+	s.running.Go(s.keepSecondCopies)
+	s.running.Go(s.keepVerifying)
+	for jobs.Receive(s.life, time.After(s.tick())) {
+		status, leads := s.leads()
+		if !leads {
 			continue
 		}
+		s.mu.Lock()
+		deferred := len(s.mu.deferred) > 0
+		s.mu.Unlock()
 		s.forgetOldJobs()
 		if deferred || s.backupDue(&status) || s.collectDue(&status) {
-			if err := s.withLease(s.life, s.doWhatIsDue); err != nil && s.life.Err() == nil {
-				s.env.Logger.Warn("scheduled work on backups has failed, and will be tried again", "reason", err)
-			}
+			s.warn("scheduled work on backups has failed, and will be tried again", s.withLease(s.life, s.doWhatIsDue))
 		}
 	}
 }
@@ -209,7 +256,7 @@ func (s *Service) doWhatIsDue(ctx context.Context, l *lease) error {
 		_, err = s.take(ctx, l, s.opts.Store, &progress{})
 	}
 	if s.collectDue(&status) {
-		_, failed := s.collectAll(ctx, l, s.opts.Retention)
+		_, failed := s.collect(ctx, l, Request{})
 		err = errors.Join(err, failed)
 	}
 	return errors.Join(err, s.deleteDeferred(ctx))
@@ -236,11 +283,15 @@ func (s *Service) deleteDeferred(ctx context.Context) error {
 	})
 }
 
-// store returns the store of a request, in which an empty name means that of the backups.
-func (s *Service) store(name string) (string, objectstore.Store, error) {
-	name = cmp.Or(name, s.opts.Store)
-	store, err := s.env.Stores.Named(name)
-	return name, store, err
+// store returns the store of a request, in which an empty name means that of the backups. It does not recognize the store.
+func (s *Service) store(ctx context.Context, name string) (*tiering.State, *tiering.Place, error) {
+	state, err := s.env.Stores.State(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	p := &tiering.Place{Name: state.Current(cmp.Or(name, s.opts.Store)), Cluster: state.ID}
+	p.Store, err = s.env.Stores.Named(p.Name)
+	return state, p, err
 }
 
 // Listing is what a store has of backups.
@@ -249,17 +300,19 @@ type Listing struct {
 	Cluster string             `json:"cluster"` // the UUID of the one that answers
 	Backups []manifest.Summary `json:"backups"` // of all clusters, oldest first
 	Holds   []manifest.Hold    `json:"holds"`
+	// OtherHistory has the ids of the backups that a clone of this cluster has taken, or the cluster itself before a rollback.
+	OtherHistory []string `json:"otherHistory,omitempty"`
+	Adopted      []string `json:"adopted,omitempty"` // the clusters that this one has adopted
 }
 
 // List asks a store for its backups. One that cannot be read has only its id and a warning.
 func (s *Service) List(ctx context.Context, storeName string) (*Listing, error) {
-	name, store, err := s.store(storeName)
+	_, store, err := s.store(ctx, storeName)
 	if err != nil {
 		return nil, err
 	}
-	uuid, noUUID := s.env.Stores.UUID(ctx)
 	folder, err := manifest.List(ctx, store, "")
-	if err = cmp.Or(noUUID, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	jobs.All(len(folder.Backups), func(i int) {
@@ -267,8 +320,18 @@ func (s *Service) List(ctx context.Context, storeName string) (*Listing, error) 
 			folder.Backups[i].Warnings = []string{err.Error()}
 		}
 	})
-	holds, err := manifest.ListHolds(ctx, store)
-	slices.SortFunc(holds, func(a, b manifest.Hold) int { return strings.Compare(a.Key, b.Key) })
+	holds, noHolds := manifest.ListHolds(ctx, store)
 	holds = slices.CompactFunc(holds, func(a, b manifest.Hold) bool { return a.Source == b.Source && a.Holder == b.Holder })
-	return &Listing{name, uuid, append([]manifest.Summary{}, folder.Backups...), append([]manifest.Hold{}, holds...)}, err
+	adoptions, noAdoptions := tiering.AdoptionsIn(ctx, store)
+	listing := &Listing{
+		Store: store.Name, Cluster: store.Cluster, Backups: append([]manifest.Summary{}, folder.Backups...),
+		Holds: append([]manifest.Hold{}, holds...), Adopted: adoptions.Adopted,
+	}
+	taken, err := s.readHistory(ctx)
+	for i := range folder.Backups {
+		if b := &folder.Backups[i]; b.Cluster == store.Cluster && taken.isOther(b) {
+			listing.OtherHistory = append(listing.OtherHistory, b.ID)
+		}
+	}
+	return listing, cmp.Or(noHolds, noAdoptions, err)
 }

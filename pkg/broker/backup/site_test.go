@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -33,6 +34,7 @@ const (
 	orders = "persistent://public/default/orders"
 	check  = 5 * time.Minute
 	day    = 24 * time.Hour
+	poll   = 20 * time.Second
 )
 
 // site is a cluster of one broker in virtual time. Its ledgers have three entries, and it keeps them for ever.
@@ -49,8 +51,22 @@ func newSite(t *testing.T, uuid string, objects *storetest.Store, changes ...fun
 	s := &site{t: t, objects: objects, bookies: bookietest.New(bookietest.Options{Groups: 1}), changes: changes}
 	t.Cleanup(s.bookies.Close)
 	s.bookies.Transact(metadata.Txn{}.Then(metadata.Put(metadata.UUIDKey, []byte(uuid))))
+	s.newDirectory()
 	s.start()
 	return s
+}
+
+// newDirectory registers the bookie as it would on files that have just been written.
+func (s *site) newDirectory() {
+	info := fmt.Appendf(nil, `{"id":"bookie","directoryCreated":%d}`, 1+rand.Int64N(1<<50))
+	s.bookies.Transact(metadata.Txn{}.Then(metadata.Put(metadata.BookieKey("bookie"), info)))
+}
+
+// snapshot returns a cluster that is not started, on a copy of the disks as they are now.
+func (s *site) snapshot() *site {
+	c := &site{t: s.t, objects: s.objects, bookies: s.bookies.Clone(), changes: s.changes}
+	s.t.Cleanup(c.bookies.Close)
+	return c
 }
 
 func offloadsAtOnce(o *brokertest.Options) { o.Tiering.Offload.AfterBytes = 0 }
@@ -65,6 +81,7 @@ func (s *site) start() {
 		o.Rules.SweepInterval, o.Load.ReportEvery = check, check
 		o.Tiering.Stores = []tiering.Store{{Name: "memory", Store: s.objects}}
 		o.Tiering.Offload = offload.Defaults{AfterBytes: offload.Never, AfterAge: offload.Never}
+		o.Tiering.Poll = poll
 		for _, change := range s.changes {
 			change(o)
 		}
@@ -218,8 +235,8 @@ func (s *site) setPolicies(name string, edit func(*policy.Policies)) {
 func (s *site) try(r backup.Request) backup.Job {
 	s.t.Helper()
 	job, err := s.Backups.Start(s.t.Context(), r)
-	for err == nil && job.Running {
-		brokertest.Elapse(100 * time.Millisecond)
+	for wait := 100 * time.Millisecond; err == nil && job.Running; wait = min(2*wait, 5*time.Second) {
+		brokertest.Elapse(wait)
 		job, err = s.Backups.Job(s.t.Context(), job.ID)
 	}
 	s.must(err)
@@ -280,10 +297,14 @@ var mishaps = []mishap{
 	{name: "the metadata loses an answer", beside: func(s *site) { s.client.UnknownNext(bookietest.Commit, 1) }},
 }
 
-// at lets a mishap happen at request number n from now on. happened tells whether there were so many, and ends the watch.
+// at lets a mishap happen at request number n from now on. happened tells whether there were so many, and ends the watch. The
+// requests for markers never end, and so do not count; TestRandomHistories lets those fail.
 func (s *site) at(n int, m mishap) (happened func() bool) {
 	left := n
-	s.objects.SetFaults(func(string, string) storetest.Fault {
+	s.objects.SetFaults(func(_, key string) storetest.Fault {
+		if key == "" || strings.HasPrefix(key, "clusters/") {
+			return storetest.Works
+		}
 		left--
 		if left != -1 {
 			return storetest.Works

@@ -22,7 +22,7 @@ const (
 	pauses      = 3
 )
 
-// take makes a backup, and notes how that went.
+// take makes a backup, and notes how that went. With errIncomplete, the backup exists and has everything else.
 func (s *Service) take(ctx context.Context, l *lease, storeName string, p *progress) (*manifest.Summary, error) {
 	began := time.Now()
 	summary, err := s.takeKeepingLedgers(ctx, l, storeName, p)
@@ -40,7 +40,7 @@ func (s *Service) take(ctx context.Context, l *lease, storeName string, p *progr
 	}
 	s.env.Logger.Info("backup taken", "id", summary.ID, "store", storeName, "partitions", summary.Partitions, "bytes", summary.Bytes,
 		"newBytes", summary.NewBytes, "took", time.Since(began))
-	return summary, nil
+	return summary, incomplete("the backup "+summary.ID, summary.Missing)
 }
 
 func (s *Service) takeKeepingLedgers(ctx context.Context, l *lease, storeName string, p *progress) (*manifest.Summary, error) {
@@ -52,7 +52,7 @@ func (s *Service) takeKeepingLedgers(ctx context.Context, l *lease, storeName st
 	if err != nil {
 		return nil, err
 	}
-	summary := &manifest.Summary{Cluster: c.cluster, ClusterName: s.env.ClusterName}
+	summary := &manifest.Summary{Version: manifest.Version, Cluster: c.place.Cluster, ClusterName: s.env.ClusterName}
 	var m *manifest.Manifest
 	for attempt := 1; m == nil; attempt++ {
 		m, err = s.cutAndCopy(ctx, l, c, summary)
@@ -62,6 +62,8 @@ func (s *Service) takeKeepingLedgers(ctx context.Context, l *lease, storeName st
 		}
 	}
 	summary.ID, summary.NewBytes = manifest.NewID(summary.Time), c.uploaded.Load()
+	missing := (&Checked{losses: c.missing}).missing()
+	summary.MissingLedgers, summary.Missing = len(missing), missing[:min(len(missing), maxReported)]
 	for key, list := range m.Lists {
 		if strings.HasPrefix(key, metadata.TopicsPrefix) {
 			summary.Partitions++

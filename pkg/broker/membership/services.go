@@ -37,13 +37,26 @@ func Services(self ownership.Member, webURL, webURLTLS string, hasStores bool) m
 	services[serviceACLs] = "1"
 	services[serviceSegments] = "1"
 	if hasStores {
-		services[serviceStores] = "1"
+		services[serviceStores] = storesWithMarkers
 	}
 	return services
 }
 
 // WithoutStores returns the ids of the brokers that have no object store, as those of older builds.
 func (m *Members) WithoutStores() []string { return m.without(serviceStores) }
+
+// storesWithMarkers is the value of serviceStores. Builds that keep no markers in the stores gossip "1".
+const storesWithMarkers = "2"
+
+// WithoutStoreMarkers returns the ids of the brokers whose builds know no forks and no moves of object stores.
+func (m *Members) WithoutStoreMarkers() (ids []string) {
+	for _, b := range m.gossiped() {
+		if b.Services[serviceStores] < storesWithMarkers {
+			ids = append(ids, b.Name)
+		}
+	}
+	return ids
+}
 
 // WithoutACLs returns the ids of the brokers whose builds know no ACLs.
 func (m *Members) WithoutACLs() []string { return m.without(serviceACLs) }

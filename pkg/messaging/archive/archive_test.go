@@ -43,13 +43,17 @@ func newLedger(id ledger.ID) ledgerlist.Ledger {
 	return ledgerlist.Ledger{ID: id, Copy: ledgerlist.Copy{Store: "s", Cluster: "c", Series: NewSeries(ForBackup)}}
 }
 
+func sourceOf(id ledger.ID, entries [][]byte) Source {
+	return func(_ context.Context, first ledger.EntryID, _ ledger.Limits) ([]ledger.Entry, error) {
+		return []ledger.Entry{{Position: ledger.Position{Ledger: id, Entry: first}, Payload: ledger.Payload{Data: entries[first]}}}, nil
+	}
+}
+
 // extend uploads the entries that a ledger's series lacks.
 func extend(t *testing.T, store objectstore.Store, l ledgerlist.Ledger, entries [][]byte) ledgerlist.Ledger {
 	u := Upload{Store: store, Ledger: l, From: ledger.EntryID(l.Entries)}
 	u.Ledger.Entries = int64(len(entries))
-	u.Source = func(_ context.Context, first ledger.EntryID, _ ledger.Limits) ([]ledger.Entry, error) {
-		return []ledger.Entry{{Position: ledger.Position{Ledger: l.ID, Entry: first}, Payload: ledger.Payload{Data: entries[first]}}}, nil
-	}
+	u.Source = sourceOf(l.ID, entries)
 	size, err := u.Run(t.Context())
 	must(t, err)
 	u.Ledger.Bytes += size
@@ -58,7 +62,9 @@ func extend(t *testing.T, store objectstore.Store, l ledgerlist.Ledger, entries 
 
 func newArchive(t *testing.T, store objectstore.Store, cacheBytes int64) *Archive {
 	return New(t.Context(), Options{
-		Stores: func(string) (objectstore.Store, error) { return store, nil }, CacheBytes: cacheBytes, Damaged: func(string, error) {},
+		Stores: func(string) (objectstore.Store, error) { return store, nil }, CacheBytes: cacheBytes,
+		Locate:  func(c ledgerlist.Copy) []Location { return []Location{{c.Store, c.Cluster, true}} },
+		Damaged: func(ledgerlist.Ledger, error) {},
 	})
 }
 

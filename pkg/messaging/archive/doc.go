@@ -6,11 +6,12 @@
 //	ledgers/<cluster UUID>/<ledger>/<series>/<first entry>-<entries>
 //
 // A series has a random name, so that neither a replaced owner nor a late request can overwrite another upload. A backup extends
-// the series of a ledger that is still open by further parts.
+// the series of a ledger that is still open by further parts. A copy of a series in another store or folder keeps the name.
 //
-//	Upload   writes parts, and reads each back        upload.go
-//	Archive  reads entries through a bounded cache    read.go, cache.go, readahead.go
-//	Listing  tells which entries a store has          listing.go
+//	Upload   writes parts, and reads each back                           upload.go
+//	Archive  reads entries through a bounded cache, from any copy        read.go, cache.go, readahead.go
+//	Listing  tells which entries a store has                             listing.go
+//	Verify   finds damaged and missing parts, and Rewrite replaces them  verify.go
 //
 // Promises:
 //

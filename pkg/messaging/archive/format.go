@@ -81,6 +81,9 @@ func (w *partWriter) full() bool {
 	return w.open.entries == 0 && len(w.buffer) >= partBlocks*blockBytes
 }
 
+// encoded returns the entries as the blocks have them.
+func (w *partWriter) encoded() []byte { return w.buffer[maxHeaderBytes:] }
+
 // finish returns the object. It is valid until the next begin.
 func (w *partWriter) finish(l *ledgerlist.Ledger) []byte {
 	w.endBlock()
@@ -109,7 +112,7 @@ func identity(l *ledgerlist.Ledger, first ledger.EntryID) []byte {
 // decodeIndex reads the beginning of a part, and checks that it is the part that was asked for.
 func decodeIndex(b []byte, l *ledgerlist.Ledger, p part) ([]block, error) {
 	if len(b) > len(magic) && string(b[:len(magic)]) == magic && b[len(magic)] > formatVersion {
-		return nil, fmt.Errorf("%s has format %d, which is that of a later build", p.key, b[len(magic)])
+		return nil, fmt.Errorf("%w: %s has format %d, which this build does not know", ErrDamaged, p.key, b[len(magic)])
 	}
 	if len(b) < fixedBytes || !bytes.HasPrefix(b, identity(l, p.first)) {
 		return nil, fmt.Errorf("%w: %s begins with other bytes than its name says", ErrDamaged, p.key)
@@ -161,6 +164,14 @@ func readBlock(from io.Reader, key string, b *block) (*blockData, error) {
 		return nil, fmt.Errorf("%w: the block at byte %d of %s does not have %d entries", ErrDamaged, b.offset, key, b.entries)
 	}
 	return d, nil
+}
+
+// start returns where entry number i begins, or the end of the block.
+func (d *blockData) start(i ledger.EntryID) int {
+	if int(i) == len(d.starts) {
+		return len(d.bytes)
+	}
+	return int(d.starts[i])
 }
 
 func (d *blockData) entry(i int) []byte {

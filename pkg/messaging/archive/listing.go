@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -77,8 +76,21 @@ func (ls Listing) List(ctx context.Context, store objectstore.Store, prefix stri
 
 // Check returns ErrIncomplete unless the listing has parts with all entries of a ledger.
 func (ls Listing) Check(l *ledgerlist.Ledger) error {
-	_, err := ls.parts(l)
-	return err
+	for _, p := range ls.cover(l) {
+		if p.missing() {
+			return p.errMissing(l)
+		}
+	}
+	return nil
+}
+
+// EndsWith reports that no object of a ledger's series has entries beyond the ledger's. Only then may the series be extended: such
+// an object is from a backup that has failed, or from another history of the cluster, whose backups need it as it is.
+func (ls Listing) EndsWith(l *ledgerlist.Ledger) bool {
+	return !slices.ContainsFunc(ls[SeriesOf(l)], func(o objectstore.Object) bool {
+		p, ok := parsePart(o)
+		return ok && int64(p.end) > l.Entries
+	})
 }
 
 // part is an object with the entries from first to before end.
@@ -86,6 +98,13 @@ type part struct {
 	key        string
 	bytes      int64
 	first, end ledger.EntryID
+}
+
+// missing reports that no object has these entries.
+func (p part) missing() bool { return p.key == "" }
+
+func (p part) errMissing(l *ledgerlist.Ledger) error {
+	return fmt.Errorf("%w: %s lacks the entries %d to %d", ErrIncomplete, SeriesOf(l).Prefix(), p.first, p.end-1)
 }
 
 func partName(first ledger.EntryID, entries int64) string {
@@ -100,70 +119,43 @@ func parsePart(o objectstore.Object) (part, bool) {
 	return part{o.Key, o.Size, first, first + ledger.EntryID(entries)}, err == nil && entries > 0 && name == partName(first, entries)
 }
 
-// parts returns those that hold a ledger's entries, in order. A backup that failed may have left a shorter part beside a longer
-// one with the same beginning; the longer one was written later, and counts.
-func (ls Listing) parts(l *ledgerlist.Ledger) ([]part, error) {
-	var all, chosen []part
+// cover returns the parts that hold a ledger's entries in order, with a missing part for each range that none has.
+//
+// Parts may overlap. The longer of two was written later than one that a failed backup has left, so it counts. But of those that
+// reach the ledger's end, the shortest counts, since a repair may have put it beside a longer one that it could not rewrite.
+func (ls Listing) cover(l *ledgerlist.Ledger) (chosen []part) {
+	var all []part
 	for _, o := range ls[SeriesOf(l)] {
 		if p, ok := parsePart(o); ok {
 			all = append(all, p)
 		}
 	}
-	slices.SortFunc(all, func(a, b part) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(b.end, a.end)) })
-	next := ledger.EntryID(0)
-	for _, p := range all {
-		if p.first <= next && next < p.end && int64(next) < l.Entries {
-			chosen, next = append(chosen, p), p.end
+	slices.SortFunc(all, func(a, b part) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.end, b.end)) })
+	end := ledger.EntryID(l.Entries)
+	for next := ledger.EntryID(0); next < end; {
+		best := part{first: next, end: next}
+		for ; len(all) > 0 && all[0].first <= next; all = all[1:] {
+			if p := all[0]; p.end >= end && p.end < best.end || best.end < end && p.end > best.end {
+				best = p
+			}
 		}
+		if best.missing() {
+			best.end = end
+			if len(all) > 0 {
+				best.end = min(end, all[0].first)
+			}
+		}
+		chosen = append(chosen, best)
+		next = best.end
 	}
-	if int64(next) < l.Entries {
-		return nil, fmt.Errorf("%w: %s has nothing from entry %d on", ErrIncomplete, SeriesOf(l).Prefix(), next)
-	}
-	return chosen, nil
-}
-
-func listParts(ctx context.Context, store objectstore.Store, l *ledgerlist.Ledger) ([]part, error) {
-	ls := Listing{}
-	if err := ls.List(ctx, store, SeriesOf(l).Prefix()); err != nil {
-		return nil, err
-	}
-	return ls.parts(l)
+	return chosen
 }
 
 // CheckListed asks a store whether it has parts with all entries of a ledger.
 func CheckListed(ctx context.Context, store objectstore.Store, l *ledgerlist.Ledger) error {
-	_, err := listParts(ctx, store, l)
-	return err
-}
-
-// Verify reads all parts of a ledger past the cache, and checks every block. progress gets the sizes of the blocks.
-func (ls Listing) Verify(ctx context.Context, store objectstore.Store, l *ledgerlist.Ledger, progress func(bytes int64)) error {
-	parts, err := ls.parts(l)
-	for i := 0; err == nil && i < len(parts); i++ {
-		err = verifyPart(ctx, store, l, parts[i], progress)
-	}
-	return err
-}
-
-func verifyPart(ctx context.Context, store objectstore.Store, l *ledgerlist.Ledger, p part, progress func(int64)) error {
-	body, err := store.Get(ctx, p.key, 0, 0)
-	if err != nil {
+	ls := Listing{}
+	if err := ls.List(ctx, store, SeriesOf(l).Prefix()); err != nil {
 		return err
 	}
-	defer body.Close()
-	from := bufio.NewReader(body)
-	head, err := from.Peek(int(min(p.bytes, int64(maxHeaderBytes))))
-	if err != nil {
-		return fmt.Errorf("%s: %w", p.key, err)
-	}
-	blocks, err := decodeIndex(head, l, p)
-	if err != nil {
-		return err
-	}
-	_, err = from.Discard(int(blocks[0].offset))
-	for i := 0; err == nil && i < len(blocks); i++ {
-		_, err = readBlock(from, p.key, &blocks[i])
-		progress(blocks[i].bytes)
-	}
-	return err
+	return ls.Check(l)
 }

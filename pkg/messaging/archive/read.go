@@ -2,9 +2,9 @@ package archive
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sort"
 
 	"geminga/pkg/messaging/managedledger/ledgerlist"
@@ -17,11 +17,10 @@ const readsAtOnce = 64
 
 // Archive reads ledgers from object stores. It implements sharedlog.Archive. Its methods may be called from any goroutine.
 type Archive struct {
-	life    context.Context
-	stores  func(name string) (objectstore.Store, error)
-	damaged func(store string, err error)
-	cache   cache
-	slots   chan struct{}
+	life  context.Context
+	opts  Options
+	cache cache
+	slots chan struct{}
 }
 
 // Options are those of an Archive.
@@ -29,14 +28,29 @@ type Options struct {
 	// Stores returns the store of a name. It must end every request by itself after some time.
 	Stores     func(name string) (objectstore.Store, error)
 	CacheBytes int64
-	// Damaged is told of ErrDamaged and ErrIncomplete, which no request has reported.
-	Damaged func(store string, err error)
+	// Locate returns the places that may have the series of a Copy, in the order in which to try them. One of them is its Home.
+	Locate func(ledgerlist.Copy) []Location
+	// Damaged is told of a ledger whose Home lacks an object or has a damaged one, which no request has reported.
+	Damaged func(l ledgerlist.Ledger, err error)
+}
+
+// Location is a folder in a store. A series keeps its name when it is copied to another, so the name proves its content there too.
+type Location struct {
+	Store, Cluster string
+	// Home says that the series has to be here. In other locations it may be.
+	Home bool
+}
+
+// Of returns a ledger whose Copy is in this location.
+func (at Location) Of(l ledgerlist.Ledger) ledgerlist.Ledger {
+	l.Copy.Store, l.Copy.Cluster = at.Store, at.Cluster
+	return l
 }
 
 // New returns an Archive whose requests end with life.
 func New(life context.Context, o Options) *Archive {
 	return &Archive{
-		life: life, stores: o.Stores, damaged: o.Damaged, slots: make(chan struct{}, readsAtOnce),
+		life: life, opts: o, slots: make(chan struct{}, readsAtOnce),
 		cache: cache{capacity: o.CacheBytes, items: map[cacheKey]*item{}},
 	}
 }
@@ -44,20 +58,57 @@ func New(life context.Context, o Options) *Archive {
 // CachedBytes returns the memory that the cache takes.
 func (a *Archive) CachedBytes() int64 { return a.cache.size() }
 
-// Read implements sharedlog.Archive. It returns entries of one block.
+// Read implements sharedlog.Archive. It returns entries of one block, from the first location that has them intact.
 func (a *Archive) Read(ledgers []ledgerlist.Ledger, first ledger.EntryID, max ledger.Limits, done func([]ledger.Entry, error)) {
-	go func() {
-		l := &ledgers[0]
-		entries, err := a.read(ledgers, first, max)
-		if errors.Is(err, ErrDamaged) || errors.Is(err, ErrIncomplete) {
-			a.damaged(l.Copy.Store, err)
-			a.cache.forget(partsKey(l)) // its sizes may be what was wrong
+	go func() { done(a.readAnywhere(ledgers, first, max)) }()
+}
+
+// ReadExactly is Read from the location that the ledger's Copy names, and from no other.
+func (a *Archive) ReadExactly(l ledgerlist.Ledger, first ledger.EntryID, max ledger.Limits, done func([]ledger.Entry, error)) {
+	go func() { done(a.readThere([]ledgerlist.Ledger{l}, first, max)) }()
+}
+
+func (a *Archive) readAnywhere(ledgers []ledgerlist.Ledger, first ledger.EntryID, max ledger.Limits) ([]ledger.Entry, error) {
+	var failure error
+	for _, at := range a.opts.Locate(ledgers[0].Copy) {
+		there := locatedAt(at, ledgers)
+		entries, err := a.readThere(there, first, max)
+		if err == nil {
+			return entries, nil
 		}
-		if err != nil {
-			err = fmt.Errorf("%w: entry %d of ledger %d in the object store %q: %w", ledger.ErrUnreadable, first, l.ID, l.Copy.Store, err)
+		if at.Home {
+			failure = err
 		}
-		done(entries, err)
-	}()
+		if at.Home && IsDamage(err) {
+			a.opts.Damaged(there[0], err)
+		}
+	}
+	return nil, failure
+}
+
+// locatedAt returns the first ledger in a location. Those that follow it in the same folder are likely to be there too.
+func locatedAt(at Location, ledgers []ledgerlist.Ledger) []ledgerlist.Ledger {
+	first := &ledgers[0].Copy
+	there := make([]ledgerlist.Ledger, 0, len(ledgers))
+	for _, l := range ledgers {
+		if l.Copy.Store != first.Store || l.Copy.Cluster != first.Cluster {
+			break
+		}
+		there = append(there, at.Of(l))
+	}
+	return there
+}
+
+func (a *Archive) readThere(ledgers []ledgerlist.Ledger, first ledger.EntryID, max ledger.Limits) ([]ledger.Entry, error) {
+	l := &ledgers[0]
+	entries, err := a.read(ledgers, first, max)
+	if IsDamage(err) {
+		a.cache.forget(partsKey(l)) // a repair may change the parts
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: entry %d of ledger %d in the object store %q: %w", ledger.ErrUnreadable, first, l.ID, l.Copy.Store, err)
+	}
+	return entries, nil
 }
 
 func (a *Archive) read(ledgers []ledgerlist.Ledger, first ledger.EntryID, max ledger.Limits) ([]ledger.Entry, error) {
@@ -111,7 +162,7 @@ func (d *blockData) entries(at ledger.Position, from, n int, limits ledger.Limit
 
 // request runs a request to a store when there is a slot for it.
 func (a *Archive) request(name string, do func(objectstore.Store) error) error {
-	store, err := a.stores(name)
+	store, err := a.opts.Stores(name)
 	if err != nil {
 		return err
 	}
@@ -128,17 +179,27 @@ func partsKey(l *ledgerlist.Ledger) cacheKey {
 	return cacheKey{l.Copy.Store, SeriesOf(l).Prefix(), l.Entries}
 }
 
+// parts includes the missing ones, so that the entries before and after a lost object can still be read.
 func (a *Archive) parts(l *ledgerlist.Ledger) ([]part, error) {
-	return cached(&a.cache, partsKey(l), func() (parts []part, _ int64, err error) {
-		err = a.request(l.Copy.Store, func(store objectstore.Store) error {
-			parts, err = listParts(a.life, store, l)
-			return err
-		})
-		return parts, int64(len(parts)) * 128, err
+	parts, err := cached(&a.cache, partsKey(l), func() ([]part, int64, error) {
+		ls := Listing{}
+		err := a.request(l.Copy.Store, func(store objectstore.Store) error { return ls.List(a.life, store, SeriesOf(l).Prefix()) })
+		if err != nil {
+			return nil, 0, err
+		}
+		parts := ls.cover(l)
+		return parts, int64(len(parts)) * 128, nil
 	})
+	if slices.ContainsFunc(parts, part.missing) {
+		a.cache.forget(partsKey(l)) // a repair may bring them back
+	}
+	return parts, err
 }
 
 func (a *Archive) index(l *ledgerlist.Ledger, p part) ([]block, error) {
+	if p.missing() {
+		return nil, p.errMissing(l)
+	}
 	return cached(&a.cache, cacheKey{l.Copy.Store, p.key, indexOfPart}, func() (blocks []block, _ int64, err error) {
 		head := make([]byte, min(p.bytes, int64(maxHeaderBytes)))
 		err = a.request(l.Copy.Store, func(store objectstore.Store) error {

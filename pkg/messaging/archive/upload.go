@@ -18,7 +18,27 @@ import (
 // Source returns entries of a ledger from first on: at least one, within the limits. The caller releases them.
 type Source func(ctx context.Context, first ledger.EntryID, max ledger.Limits) ([]ledger.Entry, error)
 
-// Upload is the writing of a ledger's entries, from From on, to the series of its Copy.
+// SourceError marks an error of an upload as one of its source, and not of the store that it writes to.
+type SourceError struct{ error }
+
+// Unwrap returns the error of the source.
+func (e SourceError) Unwrap() error { return e.error }
+
+// read returns some entries of a ledger from next on, and checks that they are the ones that were asked for.
+func (s Source) read(ctx context.Context, l *ledgerlist.Ledger, next ledger.EntryID) ([]ledger.Entry, error) {
+	want := entrycache.Span{
+		Ledger: l.ID, First: next, Max: ledger.Limits{Entries: int(min(l.Entries-int64(next), 1<<14)), Bytes: 2 << 20},
+	}
+	entries, err := s(ctx, next, want.Max)
+	if err = want.Verify(entries, err); err != nil {
+		ledger.ReleaseEntries(entries)
+		return nil, SourceError{fmt.Errorf("read ledger %d: %w", l.ID, err)}
+	}
+	return entries, nil
+}
+
+// Upload is the writing of a ledger's entries, from From on, to the series of its Copy. The Copy's Sum must be that of the entries
+// before From.
 type Upload struct {
 	Store    objectstore.Store
 	Ledger   ledgerlist.Ledger
@@ -41,6 +61,7 @@ func (u *Upload) Run(ctx context.Context) (bytes int64, _ error) {
 			return bytes, err
 		}
 		bytes += size
+		u.Ledger.Copy.Sum = extendSum(u.Ledger.Copy.Sum, w.encoded())
 		if u.Progress != nil {
 			u.Progress(size)
 		}
@@ -50,14 +71,9 @@ func (u *Upload) Run(ctx context.Context) (bytes int64, _ error) {
 
 func (u *Upload) fill(ctx context.Context, w *partWriter) (bytes int64, _ error) {
 	for !w.full() && int64(w.first)+w.entries < u.Ledger.Entries {
-		next := w.first + ledger.EntryID(w.entries)
-		want := entrycache.Span{
-			Ledger: u.Ledger.ID, First: next, Max: ledger.Limits{Entries: int(min(u.Ledger.Entries-int64(next), 1<<14)), Bytes: 2 << 20},
-		}
-		entries, err := u.Source(ctx, next, want.Max)
-		if err = want.Verify(entries, err); err != nil {
-			ledger.ReleaseEntries(entries)
-			return 0, fmt.Errorf("read ledger %d: %w", u.Ledger.ID, err)
+		entries, err := u.Source.read(ctx, &u.Ledger, w.first+ledger.EntryID(w.entries))
+		if err != nil {
+			return 0, err
 		}
 		u.noteEnds(entries)
 		for i := 0; i < len(entries) && !w.full(); i++ {

@@ -9,7 +9,7 @@ import (
 // Format is the version of all that the daemons of a cluster share: metadata records, the commands in Raft's logs, and what
 // brokers write into ledgers. A build must raise the field "format" of ClusterKey before it stores what an older one would
 // misread. A record without the field is of format 1.
-const Format = FormatWithDenials
+const Format = FormatWithStoreState
 
 // The formats. A cluster has the lowest that its data allows, so that it can go back to an older build.
 const (
@@ -17,13 +17,15 @@ const (
 	// FormatWithDenials has an ACL that denies something, which builds without ACLs would allow. A scalable topic needs it too:
 	// those builds do not know that its name is taken, and would delete its schema and policies.
 	FormatWithDenials = 2
+	// FormatWithStoreState has objects in another store or folder than its lists of ledgers and its UUID say. It is never lowered.
+	FormatWithStoreState = 3
 )
 
-// SetFormat returns what gives the item of ClusterKey a format: nothing, if it has that already.
+// SetFormat returns what gives the item of ClusterKey a format: nothing, if it has that already, or one that is never lowered.
 func SetFormat(cluster Item, format int) []Operation {
 	var info ClusterInfo
 	_ = json.Unmarshal(cluster.Value, &info) // CheckFormat has seen it
-	if max(info.Format, FirstFormat) == format {
+	if max(info.Format, FirstFormat) == format || info.Format >= FormatWithStoreState {
 		return nil
 	}
 	info.Format = format

@@ -1,6 +1,8 @@
 package bookietest
 
 import (
+	"slices"
+
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 )
@@ -36,6 +38,29 @@ func (c *Cluster) Ledgers() []ledger.Ref {
 		}
 	}
 	return refs
+}
+
+// Clone returns a cluster with the same ledgers and metadata, as on a snapshot of all disks. It has no clients and no faults.
+func (c *Cluster) Clone() *Cluster {
+	c.mu.Lock()
+	meta := c.meta.Clone()
+	var groups []group
+	for _, g := range c.groups {
+		entries := map[ledger.ID][][]byte{}
+		for id, all := range g.entries {
+			entries[id] = slices.Clone(all)
+		}
+		groups = append(groups, group{machine: g.machine.Clone(), entries: entries})
+	}
+	c.mu.Unlock()
+	clone := New(Options{Groups: len(groups) - 1})
+	clone.mu.Lock()
+	defer clone.mu.Unlock()
+	clone.meta = meta
+	for i, g := range clone.groups {
+		g.machine, g.entries = groups[i].machine, groups[i].entries
+	}
+	return clone
 }
 
 // Apply carries out a command as another owner would: Fence to steal a ledger, for example.

@@ -58,16 +58,20 @@ func ReadSummary(ctx context.Context, store objectstore.Store, s *Summary) error
 	return nil
 }
 
-// Find returns the backup with an id, of whichever cluster.
-func Find(ctx context.Context, store objectstore.Store, id string) (*Summary, error) {
+// Find returns the backup with an id. If the folders of several clusters have it, that of the preferred one counts.
+func Find(ctx context.Context, store objectstore.Store, id, preferred string) (*Summary, error) {
 	f, err := List(ctx, store, "")
 	if err != nil {
 		return nil, err
 	}
+	var found *Summary
 	for i := range f.Backups {
-		if s := &f.Backups[i]; s.ID == id {
-			return s, ReadSummary(ctx, store, s)
+		if s := &f.Backups[i]; s.ID == id && (found == nil || s.Cluster == preferred) {
+			found = s
 		}
 	}
-	return nil, fmt.Errorf("%w: %.100q", ErrNoBackup, id)
+	if found == nil {
+		return nil, fmt.Errorf("%w: %.100q", ErrNoBackup, id)
+	}
+	return found, ReadSummary(ctx, store, found)
 }

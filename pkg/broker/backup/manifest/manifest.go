@@ -20,8 +20,9 @@ import (
 	"geminga/pkg/sys/recordcodec"
 )
 
-// Version is that of the format. A build refuses a backup with a higher one.
-const Version = 1
+// Version is that of the format. A build refuses a backup with a higher one. Builds that write version 1 would share and extend
+// the objects of the newest backup without knowing which history has taken it.
+const Version = 2
 
 // Errors of reading a backup.
 var (
@@ -39,7 +40,7 @@ const (
 type Summary struct {
 	Version     int       `json:"version"`
 	ID          string    `json:"id"`
-	Cluster     string    `json:"cluster"` // its UUID
+	Cluster     string    `json:"cluster"` // its UUID, or whichever id names its folders
 	ClusterName string    `json:"clusterName"`
 	Time        time.Time `json:"time"` // of the cut
 	Partitions  int       `json:"partitions"`
@@ -47,6 +48,11 @@ type Summary struct {
 	NewBytes    int64     `json:"newBytes"` // that this backup has uploaded
 	SHA256      string    `json:"manifestSha256"`
 	Warnings    []string  `json:"warnings,omitempty"`
+	// TakenBy is the cluster that has taken the backup, if Cluster has adopted that one and has moved the backup to another store.
+	TakenBy string `json:"takenBy,omitempty"`
+	// MissingLedgers counts those that could not be read when the backup was taken. Missing has the first of them.
+	MissingLedgers int    `json:"missingLedgers,omitempty"`
+	Missing        []Loss `json:"missing,omitempty"`
 }
 
 // NewID returns the id of a backup that begins now. Ids sort by time.
@@ -66,6 +72,8 @@ type Manifest struct {
 	Records map[string][]byte `json:"records"`
 	// Committing are the transactions of Kafka's producers that are committed, and whose end may not have reached their groups.
 	Committing []KafkaTransaction `json:"committing,omitempty"`
+	// Missing are the series that the lists name, and that were not whole in the store when the backup was taken.
+	Missing []archive.Series `json:"missing,omitempty"`
 }
 
 // KafkaTransaction names a transaction as a group knows it.
@@ -96,6 +104,32 @@ func (m *Manifest) Ledgers() (all []ledgerlist.Ledger) {
 	return all
 }
 
+// MissingSet returns Missing as a set.
+func (m *Manifest) MissingSet() map[archive.Series]bool {
+	set := map[archive.Series]bool{}
+	for _, series := range m.Missing {
+		set[series] = true
+	}
+	return set
+}
+
+// ChangeCopies changes the Copy of every ledger.
+func (m *Manifest) ChangeCopies(change func(*ledgerlist.Copy)) {
+	for _, list := range m.Lists {
+		for i := range list.Ledgers {
+			change(&list.Ledgers[i].Copy)
+		}
+		if c := list.Compacted; c != nil && c.Entries > 0 {
+			change(&c.Copy)
+		}
+	}
+	for i, series := range m.Missing {
+		c := ledgerlist.Copy{Cluster: series.Cluster}
+		change(&c)
+		m.Missing[i].Cluster = c.Cluster
+	}
+}
+
 func decode(key string, data []byte, value any) error {
 	if err := recordcodec.DecompressJSON(data, value); err != nil {
 		return fmt.Errorf("%w: %s: %w", archive.ErrDamaged, key, err)
@@ -111,7 +145,7 @@ func Write(ctx context.Context, store objectstore.Store, s *Summary, m *Manifest
 	if err != nil {
 		return err
 	}
-	s.Version, s.SHA256 = Version, digest(data)
+	s.SHA256 = digest(data)
 	return archive.PutVerified(ctx, store, s.key(manifestSuffix), data)
 }
 
@@ -150,28 +184,31 @@ func Delete(ctx context.Context, store objectstore.Store, s *Summary) error {
 
 func unfinishedKey(cluster string) string { return backupsPrefix + cluster + "/unfinished" }
 
-// WriteUnfinished notes the ledgers that a backup has uploaded so far. With none it removes the note.
-func WriteUnfinished(ctx context.Context, store objectstore.Store, cluster string, ledgers []ledgerlist.Ledger) error {
+// WriteUnfinished notes the ledgers that a backup has uploaded so far, and returns the checksum of the note. With none it removes
+// the note.
+func WriteUnfinished(ctx context.Context, store objectstore.Store, cluster string, ledgers []ledgerlist.Ledger) (string, error) {
 	if len(ledgers) == 0 {
-		return store.Delete(ctx, unfinishedKey(cluster))
+		return "", store.Delete(ctx, unfinishedKey(cluster))
 	}
 	data, err := recordcodec.CompressJSON(ledgers)
 	if err != nil {
-		return err
+		return "", err
 	}
-	return store.Put(ctx, unfinishedKey(cluster), data)
+	return digest(data), store.Put(ctx, unfinishedKey(cluster), data)
 }
 
-// ReadUnfinished returns what WriteUnfinished has noted. A damaged note counts as none, which only costs uploads.
-func ReadUnfinished(ctx context.Context, store objectstore.Store, cluster string) (ledgers []ledgerlist.Ledger, _ error) {
+// ReadUnfinished returns what WriteUnfinished has noted. A damaged note has no ledgers, which only costs uploads.
+func ReadUnfinished(ctx context.Context, store objectstore.Store, cluster string) (_ []ledgerlist.Ledger, checksum string, _ error) {
 	data, err := objectstore.ReadAll(ctx, store, unfinishedKey(cluster))
-	switch {
-	case errors.Is(err, objectstore.ErrNotFound):
-		return nil, nil
-	case err != nil:
-		return nil, err
-	case decode(unfinishedKey(cluster), data, &ledgers) != nil:
-		return nil, nil //nolint:nilerr // see above
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return nil, "", nil
 	}
-	return ledgers, nil
+	if err != nil {
+		return nil, "", err
+	}
+	var ledgers []ledgerlist.Ledger
+	if decode(unfinishedKey(cluster), data, &ledgers) != nil {
+		ledgers = nil
+	}
+	return ledgers, digest(data), nil
 }

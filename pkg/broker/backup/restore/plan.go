@@ -29,6 +29,9 @@ type Input struct {
 	Backup   *manifest.Summary
 	Manifest *manifest.Manifest
 	Store    string // the name by which this cluster knows the backup's store
+	// OwnBackup says that this cluster has taken it. LastLedgers is tiering.LastLedgers of its store.
+	OwnBackup   bool
+	LastLedgers []ledger.ID
 
 	Cluster     cut.Metadata // as it is now
 	ClusterName string
@@ -37,6 +40,8 @@ type Input struct {
 
 // Plan is what a restore does.
 type Plan struct {
+	// LeastLedger is where the cluster's counter of ledger ids must be before the first commit.
+	LeastLedger ledger.ID
 	// Txns are committed in order. If one fails, those before it have left only complete partitions.
 	Txns []metadata.Txn
 	// Ledgers are those of the restored lists. Their objects must be held before the first commit.
@@ -48,14 +53,6 @@ type Plan struct {
 	Bytes  int64
 	Notes  []string
 }
-
-// A client may have a message id from after the backup, also from an earlier restore of it. That must lie before all new ones, or a
-// reader would skip some and an acknowledgement would name one. So ledger ids go on from the clock, as offsets do in package
-// offsetgap. At this pace they stay below the 2^40 that geo-replication allows until the year 2109.
-const (
-	millisPerLedgerID = 4
-	idsAfterBackup    = 1 << 32 // stands in for the clock if the backup is ahead of that
-)
 
 type planner struct {
 	*Input
@@ -92,7 +89,9 @@ func New(in *Input) (*Plan, error) {
 		return nil, err
 	}
 	if p.scope.whole() || len(topics) > 0 || len(p.packagesInScope()) > 0 {
-		p.raiseLedgerCounter()
+		if err := p.planLedgerIDs(); err != nil {
+			return nil, err
+		}
 	}
 	for _, step := range []func([]*wholeTopic) error{
 		p.checkEmpty, p.raiseFormat, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addPackages, p.addTopics,
@@ -174,17 +173,6 @@ func (p *planner) write(guard string, ops ...metadata.Operation) {
 func (p *planner) put(key string, value []byte) {
 	if have := p.Cluster[key]; have.Version == 0 || !bytes.Equal(have.Value, value) {
 		p.write(key, metadata.Put(key, value))
-	}
-}
-
-// raiseLedgerCounter makes every ledger that is created from now on follow the restored ones, and the lost ones.
-func (p *planner) raiseLedgerCounter() {
-	least := ledger.ID(p.Now.UnixMilli() / millisPerLedgerID)
-	if least <= p.Manifest.LastLedger {
-		least = p.Manifest.LastLedger + idsAfterBackup
-	}
-	if have := p.Cluster.LastLedger(); have < least {
-		p.Txns = append(p.Txns, metadata.Txn{}.Then(metadata.Add(metadata.LedgerCounterKey, int64(least-have))))
 	}
 }
 

@@ -16,16 +16,19 @@ const NoGroup = ledger.MetadataGroup
 // Copy says where the entries of a ledger are in an object store. It is recorded only when they are all there and verified.
 type Copy struct {
 	Store   string `json:"store"`   // its name in the settings
-	Cluster string `json:"cluster"` // the UUID of the cluster that has written the objects, and that alone deletes them
+	Cluster string `json:"cluster"` // the UUID of the cluster in whose folder the objects are
 	Series  string `json:"series"`  // tells these objects from those of other uploads of the ledger
 	At      int64  `json:"at"`      // when it was complete, in Unix milliseconds
+	// Sum is a checksum of all entries, by which another copy can be proven to be the same. It is 0 if an older build has made or
+	// stored the Copy.
+	Sum uint32 `json:"sum,omitempty"`
 	// FirstOffset is that of the first entry if HasOffset, so that the start of a log is known while the store is down.
 	FirstOffset int64 `json:"firstOffset,omitempty"`
 	HasOffset   bool  `json:"hasOffset,omitempty"`
 	// Last is for the same purpose.
 	Last LastMessage `json:"last,omitzero"`
-	// The next two are for backups. Uploads counts how often the series was extended, and Of names the series in another store
-	// from which it was copied.
+	// The next two are for backups. Uploads counts how often the series was extended. Of is set unless the backup has read the
+	// ledger from the bookies, and names the series that the ledger had in its list.
 	Uploads int    `json:"uploads,omitempty"`
 	Of      string `json:"of,omitempty"`
 }
