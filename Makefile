@@ -216,11 +216,14 @@ campaign.properties: ## topics under random operations
 campaign.model: ## a broker under random clients of both protocols, policies, pauses of days and crashes
 	$(GO) test ./pkg/model -timeout 120m -properties.seeds 300 $(ARGS)
 
+campaign.histories: ## clusters that share object stores, under random rollbacks, clones, restores, moves and damage
+	$(GO) test ./pkg/broker/backup -run '^TestRandomHistories$$' -timeout 120m -properties.seeds 500 $(ARGS)
+
 campaign.client: ## the broker's own client under random faults
 	$(GO) test ./pkg/remote/client -run '^TestRandom' -client.seeds 2000 $(ARGS)
 
 campaign.mutations: ## put faults into the code one by one: each must make a property or the model fail
-	$(call tool,mutate) $(ARGS) pkg/messaging/subscription pkg/messaging/topic pkg/model
+	$(call tool,mutate) $(ARGS) pkg/messaging/subscription pkg/messaging/topic pkg/model pkg/broker/backup
 
 campaign.journal: ## crash, flip and cut the journal, and compare it with a model
 	$(GO) test ./pkg/storage/journal -count=1 -timeout 60m -v -run 'Sweep|TestBitFlips|TestTruncatedFiles|TestRandom|Summar' -journal.sweeps 25 $(ARGS)
