@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -22,6 +23,10 @@ func (s *server) report(details bool) *selfreport.Daemon {
 		AnonymousSuperuser: anonymous != "" && slices.ContainsFunc(strings.Split(values["superUserRoles"], ","), isAnonymous),
 		CreatesTopics:      !rules.DisableAutoTopicCreation, CreatesNamespaces: !rules.DisableAutoNamespaceCreation,
 		PlainPorts: s.plainPorts(), Advertised: s.advertised(),
+	}
+	d.FailingStores = map[string]string{}
+	for name, err := range s.broker.Stores.Failing(s.broker.Lifecycle.Context, true) {
+		d.FailingStores[name] = fmt.Sprintf("%.500s", err)
 	}
 	for _, b := range s.bookies {
 		d.Storage.NoSync = s.conf.JournalOf(b.BookieID()).NoSync

@@ -130,6 +130,30 @@ groups:
           summary: "The broker at {{ $labels.instance }} cannot offload some ledgers"
           description: They stay on the bookies, whose disks fill. offloadError in a topic's stats says why.
 
+      - alert: GemingaStoreForked
+        expr: max(geminga_store_forked) by (job) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A clone or a rollback keeps the cluster from deleting objects
+          description: Its object stores grow until you decide which history owns them. geminga stores list says how.
+
+      - alert: GemingaObjectsLost
+        expr: max(geminga_store_damaged{needed_by="topic"}) by (job) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Objects of {{ $value }} ledgers are damaged or missing, and there is no other copy"
+          description: Their readers wait. geminga stores list names the topics.
+
+      - alert: GemingaBackupDamaged
+        expr: max(geminga_store_damaged{needed_by="backup"}) by (job) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Some backups lack {{ $value }} ledgers"
+          description: geminga stores list names those backups. The alert ends when they are deleted or have expired.
+
       - alert: GemingaBackupTooOld
         expr: min(geminga_backup_age_seconds) by (job) > 2 * max(geminga_backup_interval_seconds > 0) by (job) + 600
         for: 5m

@@ -60,7 +60,8 @@ func newRoot(s *session.Session) *cobra.Command {
 		{"Access:", []*cobra.Command{manage.Permissions(s), rights.ACLs(s), rights.Users(s), rights.Quotas(s)}},
 		{"Clusters:",
 			[]*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), regions.Clusters(s), regions.Replication(s),
-				backups.Backup(s), backups.Restore(s), migrate.Command(s), manage.Contexts(s), doctor.Command(s)}},
+				backups.Backup(s), backups.Restore(s), backups.Stores(s), migrate.Command(s), manage.Contexts(s),
+				doctor.Command(s)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 		for _, cmd := range group.commands {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,10 +32,12 @@ func Backup(s *session.Session) *cobra.Command {
 		"Stop keeping objects for a restored cluster that is gone", b.release))
 	release.Long = "A cluster that was restored from a backup reads this cluster's objects, and holds them.\n" +
 		"CLUSTER is its UUID, which geminga backup list shows."
+	verify := s.AdminCommand("verify [BACKUP]", "Read a backup whole and check it; by default the newest of this cluster", b.verify)
+	verify.Long = "Damaged and missing objects of this cluster's backups are replaced from other copies. The command ends with code 1 if\n" +
+		"it has found any, and says whether it could replace them."
 	cmd := session.Group("backup", "Take a backup of the cluster while it serves; list, verify and prune backups",
 		s.AdminCommand("list", "List the backups in the object store, also those of other clusters", b.list),
-		s.AdminCommand("verify [BACKUP]", "Read a backup whole and check it; by default the newest of this cluster", b.verify),
-		prune, s.Destructive(s.AdminCommand("delete BACKUP", "Delete one backup", b.delete)), release)
+		verify, prune, s.Destructive(s.AdminCommand("delete BACKUP", "Delete one backup", b.delete)), release)
 	cmd.Aliases = []string{"backups"}
 	cmd.Example = "  geminga backup\n  geminga backup list\n  geminga backup verify"
 	cmd.PersistentFlags().StringVar(&b.store, "store", "", "the `NAME` of an object store of the brokers (default: backupStore)")
@@ -49,14 +53,15 @@ func Backup(s *session.Session) *cobra.Command {
 
 func (b *commands) take(ctx context.Context, c session.Call) error {
 	done, err := runJob(ctx, c, adminclient.BackupRequest{Kind: "backup", Store: b.store})
-	if err != nil {
+	if done.Backup == nil {
 		return err
 	}
-	c.Warn(done.Backup.Warnings...)
-	return c.Show(done.Backup, func() {
+	c.Warn(slices.Concat(done.Backup.Warnings, done.Notes)...)
+	return cmp.Or(err, c.Show(done.Backup, func() {
 		c.Out.Line("Took the backup %s: %s, of which %s are new.", done.Backup.ID, contentOf(done.Backup),
 			units.RoughSize(done.Backup.NewBytes))
-	})
+		printLosses(c, done.Missing, done.MissingLedgers)
+	}))
 }
 
 func contentOf(b *adminclient.Backup) string {
@@ -72,6 +77,9 @@ func (b *commands) list(ctx context.Context, c session.Call) error {
 		if uuid == all.Cluster {
 			return uuid + " (this one)"
 		}
+		if slices.Contains(all.Adopted, uuid) {
+			return uuid + " (adopted)"
+		}
 		return uuid
 	}
 	return c.Show(all, func() {
@@ -82,9 +90,19 @@ func (b *commands) list(ctx context.Context, c session.Call) error {
 			if !backup.Time.IsZero() {
 				age = units.Age(time.Since(backup.Time))
 			}
+			of := cluster(backup.Cluster)
+			if backup.TakenBy != "" {
+				of = backup.TakenBy + " (adopted)"
+			} else if slices.Contains(all.OtherHistory, backup.ID) {
+				of = backup.Cluster + " (another history of it)"
+			}
+			if backup.MissingLedgers > 0 {
+				c.Warn(fmt.Sprintf("%s were missing when %s was taken. geminga backup verify %[2]s names them.",
+					units.Plural(backup.MissingLedgers, "ledger"), backup.ID))
+			}
 			rows = append(rows, []string{
 				backup.ID, age, units.Count(backup.Partitions), units.RoughSize(backup.Bytes), units.RoughSize(backup.NewBytes),
-				backup.ClusterName + " " + cluster(backup.Cluster),
+				backup.ClusterName + " " + of,
 			})
 		}
 		c.Table([]string{"BACKUP", ">AGE", ">PARTITIONS", ">SIZE", ">NEW", "CLUSTER"}, rows,
@@ -98,7 +116,7 @@ func (b *commands) list(ctx context.Context, c session.Call) error {
 func (b *commands) newest(ctx context.Context, c session.Call) (string, error) {
 	all, err := c.Admin.Backups(ctx, b.store)
 	for _, backup := range slices.Backward(all.Backups) {
-		if backup.Cluster == all.Cluster {
+		if backup.Cluster == all.Cluster && backup.TakenBy == "" && !slices.Contains(all.OtherHistory, backup.ID) {
 			return backup.ID, nil
 		}
 	}
@@ -117,6 +135,11 @@ func (b *commands) verify(ctx context.Context, c session.Call) (err error) {
 		}
 	}
 	done, err := runJob(ctx, c, r)
+	if isIncomplete(err) {
+		done.Backup.Missing, done.Backup.MissingLedgers = done.Missing, done.MissingLedgers
+		err = session.Fail(session.Failed, err, "")
+		return cmp.Or(err, c.Show(done.Backup, func() { printLosses(c, done.Missing, done.MissingLedgers) }))
+	}
 	if err != nil {
 		return err
 	}
@@ -154,6 +177,10 @@ func (b *commands) collect(ctx context.Context, c session.Call, r adminclient.Ba
 	}
 	return c.Show(done.Collected, func() {
 		c.Out.Line("Deleted %s and %s with %s.", units.Plural(len(done.Collected.Backups), "backup"),
-			units.Plural(done.Collected.Objects, "object"), units.RoughSize(done.Collected.Bytes))
+			units.Plural(done.Collected.Objects, "object"), units.RoughSize(done.Collected.Bytes+done.Collected.VersionedBytes))
+		if stores := done.Collected.Versioned; len(stores) > 0 {
+			c.Out.Line("The bucket of %s keeps versions, so %s of those stay there until a lifecycle rule expires noncurrent versions.",
+				strings.Join(stores, " and "), units.RoughSize(done.Collected.VersionedBytes))
+		}
 	})
 }

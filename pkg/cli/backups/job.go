@@ -66,6 +66,9 @@ func errorOf(r *adminclient.BackupRequest, job *adminclient.BackupJob) error {
 	err := errors.New(job.Error)
 	switch job.Cause {
 	case "notFound":
+		if r.Kind == "move" || r.Kind == "adopt" {
+			return session.Fail(session.NotFound, err, "geminga stores list shows the stores, and the clusters whose objects this one reads.")
+		}
 		return session.Fail(session.NotFound, err, "geminga backup list shows the backups.")
 	case "inTheWay":
 		if r.Only != "" {
@@ -76,6 +79,18 @@ func errorOf(r *adminclient.BackupRequest, job *adminclient.BackupJob) error {
 			"Restore a part with --tenant, --namespace or --topic, and add --as or --skip-existing.")
 	case "invalid":
 		return session.Invalid(err)
+	case "conflict":
+		return session.Fail(session.Conflict, err, "")
+	case "repaired":
+		return session.Fail(session.Failed, err, "Find out what has changed the objects. geminga stores repair --all reads all others.")
+	case "incomplete":
+		return session.Fail(session.Unhealthy, incompleteError{err}, "If you can put those objects back, run geminga stores repair "+
+			"afterwards. Otherwise geminga stores accept-loss lets readers go on without them.")
 	}
 	return err
 }
+
+// incompleteError ends a job that has done everything except what its result names as missing.
+type incompleteError struct{ error }
+
+func isIncomplete(err error) bool { return errors.As(err, &incompleteError{}) }

@@ -29,6 +29,8 @@ var checkTable = []struct {
 	{"retention", "topics that keep nothing, for lack of a subscription and a retention", checkRetention},
 	{"auto-creation", "brokers on which a misspelled name makes a topic", checkAutoCreation},
 	{"backups", "no recent backup", checkBackups},
+	{"stores", "object stores that fail, have damaged objects, or are shared with a clone", checkStores},
+	{"ledger-ids", "ledger ids that are too large for Pulsar's functions", checkLedgerIDs},
 }
 
 func checkNames() (names []string) {
@@ -42,6 +44,7 @@ func checkNames() (names []string) {
 type facts struct {
 	selfreport.Cluster
 	overview    adminclient.Overview
+	stores      *adminclient.Stores // nil: the brokers have none
 	unreachable map[selfreport.Address]error
 }
 

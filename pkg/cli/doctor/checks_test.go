@@ -112,6 +112,13 @@ func TestEachFaultIsFoundByItsCheckAlone(t *testing.T) {
 		{"backlogs retention", "timeout", func(f *facts) { f.NamespacesError = "timeout" }},
 		{"retention", "[t/n/a]", func(f *facts) { f.Namespaces[0].Unkept.Add("t/n/a") }},
 		{"auto-creation", "[b]", func(f *facts) { f.Brokers[1].Clients.CreatesNamespaces = true }},
+		{"stores", "[b]", func(f *facts) { f.Brokers[1].FailingStores = map[string]string{"main": "403"} }},
+		{"stores", "main", func(f *facts) {
+			f.stores = &adminclient.Stores{Stores: []adminclient.Store{{Name: "main", Error: "403"}}}
+		}},
+		{"stores", "Forked", func(f *facts) { f.stores = &adminclient.Stores{Problems: []string{"forked"}} }},
+		{"stores", "Some backups", func(f *facts) { f.stores = &adminclient.Stores{Warnings: []string{"some backups lack"}} }},
+		{"ledger-ids", "2^35", func(f *facts) { f.stores = &adminclient.Stores{LastLedger: 1 << 35} }},
 		{"backups", "objectStores", func(f *facts) { f.overview.Backups = nil }},
 		{"backups", "No backup", func(f *facts) { f.overview.Backups.Last = 0 }},
 		{"backups", " old", func(f *facts) { f.overview.Backups.IntervalSeconds = 3600 }},

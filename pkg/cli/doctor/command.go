@@ -77,7 +77,10 @@ func (d *command) gather(ctx context.Context, c session.Call, f *facts) (err err
 		return err
 	}
 	f.overview, err = c.Admin.Overview(ctx, false)
-	if err != nil || slices.Contains(d.skip, addressesCheck) {
+	if err != nil {
+		return err
+	}
+	if err := gatherStores(ctx, c, f); err != nil || slices.Contains(d.skip, addressesCheck) {
 		return err
 	}
 	target, _ := c.Target() // the client of the admin REST was made of it

@@ -17,8 +17,8 @@ import (
 // Cluster returns the commands for the cluster as a whole.
 func Cluster(s *session.Session) *cobra.Command {
 	status := s.AdminCommand("status", "Show traffic, brokers and bookies, and what is wrong with them", showStatus)
-	status.Long = "Shows the cluster, and ends with code 7 if a broker, a bookie or a group of bookies does not work.\n" +
-		"Warnings and stuck subscriptions are shown, and do not change the code. Only a superuser sees brokers and bookies."
+	status.Long = "Shows the cluster, and ends with code 7 if a broker, a bookie, a group of bookies or an object store\n" +
+		"needs an operator. Warnings and stuck subscriptions are shown, and do not change the code.\nOnly a superuser sees brokers and bookies."
 	forget := s.AdminCommand("forget BROKER", "Stop missing a broker that is gone for good", forgetBroker)
 	forget.Long = "A broker that ends without being told to stop is missing until it is back. This takes it off the list.\n" +
 		"Nothing else is deleted, and the broker may still come back. For a bookie, use bookied decommission."
@@ -47,7 +47,7 @@ func showStatus(ctx context.Context, c session.Call) error {
 			return err
 		}
 		who, err := c.Admin.Session(ctx)
-		st.Cluster, st.Version, st.Problems = who.Cluster, who.Version, Problems(st.Overview)
+		st.Cluster, st.Version, st.Problems = who.Cluster, who.Version, allProblems(st.Overview)
 		return err
 	})
 	if err == nil {
@@ -91,6 +91,13 @@ func Problems(o adminclient.Overview) []string {
 		}
 	}
 	return problems
+}
+
+func allProblems(o adminclient.Overview) []string {
+	if o.Backups == nil {
+		return Problems(o)
+	}
+	return append(Problems(o), o.Backups.Problems...)
 }
 
 func noticed(o adminclient.Overview, b adminclient.AbsentBroker) string {
@@ -178,7 +185,7 @@ func printBrokers(out *terminal.Stream, o adminclient.Overview) {
 }
 
 func notesOf(o adminclient.Overview) (notes []string) {
-	for _, problem := range Problems(o) {
+	for _, problem := range allProblems(o) {
 		notes = append(notes, "Problem: "+problem)
 	}
 	for _, warning := range o.Warnings {

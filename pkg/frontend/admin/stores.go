@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -30,7 +31,8 @@ func (a *storesAPI) storeRoutes() []route {
 		{"GET", pathPersistent + "/offload", tenantAdmin, "how the last upload on request went", a.on.owner(a.serveOffload)},
 		{"GET", pathBackups, superuser, "the backups and holds in a `store`", a.onBackups(a.serveBackups)},
 		{"GET", pathBackups + "/status", superuser, "the newest backup, and the last errors", a.onBackups(a.serveStatus)},
-		{"POST", pathBackups + "/jobs", superuser, "start a backup, verify, prune, restore or release", a.onBackups(a.startJob)},
+		{"GET", pathOwn + "/stores", superuser, "whether the object stores work, with forks and damage", a.onBackups(a.serveStores)},
+		{"POST", pathBackups + "/jobs", superuser, "start a job of `geminga backup`, `restore` or `stores`", a.onBackups(a.startJob)},
 		{"GET", pathBackups + "/jobs/{id}", superuser, "how far a job is, or how it has ended", a.onBackups(a.serveJob)},
 		{
 			"GET", pathBackups + "/offsets", superuser, "the offsets of Kafka's groups in a `backup`, for a restore of `only` and `as`",
@@ -103,23 +105,19 @@ func (a *storesAPI) serveOffsets(r *http.Request) (any, error) {
 	})
 }
 
+func (a *storesAPI) serveStores(r *http.Request) (any, error) { return a.backups.Health(r.Context()) }
+
 // backupsOf returns the source of the overview's figures, or nil.
-func backupsOf(s *backup.Service) func() overview.Backups {
+func backupsOf(s *backup.Service) func(ctx context.Context, fresh bool) overview.Backups {
 	if s == nil {
 		return nil
 	}
-	return func() overview.Backups {
-		status := s.KnownStatus()
+	return func(ctx context.Context, fresh bool) overview.Backups {
 		b := overview.Backups{IntervalSeconds: int64(s.Options().Interval.Seconds())}
-		if last := status.Last; last != nil {
+		if last := s.KnownStatus().Last; last != nil {
 			b.Last, b.Bytes = last.Time.UnixMilli(), last.Bytes
 		}
-		if status.LastError != "" {
-			b.Warnings = append(b.Warnings, "the last backup has failed: "+status.LastError)
-		}
-		if status.CollectError != "" {
-			b.Warnings = append(b.Warnings, "unneeded objects are not being deleted: "+status.CollectError)
-		}
+		b.Problems, b.Warnings = s.Findings(ctx, fresh)
 		return b
 	}
 }

@@ -19,6 +19,10 @@ type Backup struct {
 	Bytes       int64     `json:"bytes"`
 	NewBytes    int64     `json:"newBytes"`
 	Warnings    []string  `json:"warnings,omitempty"`
+
+	TakenBy        string `json:"takenBy,omitempty"` // an adopted cluster
+	MissingLedgers int    `json:"missingLedgers,omitempty"`
+	Missing        []Loss `json:"missing,omitempty"`
 }
 
 // Backups are those in one object store.
@@ -27,6 +31,9 @@ type Backups struct {
 	Cluster string   `json:"cluster"` // the UUID of the one that was asked
 	Backups []Backup `json:"backups"` // oldest first
 	Holds   []Hold   `json:"holds"`
+
+	OtherHistory []string `json:"otherHistory,omitempty"` // ids of backups
+	Adopted      []string `json:"adopted,omitempty"`      // UUIDs of clusters
 }
 
 // Hold says that the cluster Holder has restored objects of the cluster Source, and still needs them.
@@ -35,8 +42,16 @@ type Hold struct {
 	Holder string `json:"holder"`
 }
 
-// BackupRequest asks for a job. Its kind is backup, verify, prune, restore or release.
+// BackupRequest asks for a job. backup.Request has its kinds.
 type BackupRequest struct {
+	Cluster string   `json:"cluster,omitempty"`
+	From    string   `json:"from,omitempty"`
+	To      string   `json:"to,omitempty"`
+	Lost    bool     `json:"lost,omitempty"`
+	All     bool     `json:"all,omitempty"`
+	Force   bool     `json:"force,omitempty"`
+	Series  []string `json:"series,omitempty"`
+
 	Kind             string `json:"kind"`
 	Store            string `json:"store,omitempty"`
 	Backup           string `json:"backup,omitempty"`
@@ -57,7 +72,7 @@ type BackupJob struct {
 	Total   int64  `json:"total"`
 	InBytes bool   `json:"inBytes"`
 	Error   string `json:"error"`
-	Cause   string `json:"cause"` // notFound, inTheWay, invalid, or empty
+	Cause   string `json:"cause"` // see backup.Job
 	BackupResult
 }
 
@@ -73,7 +88,23 @@ type BackupResult struct {
 		Backups []string `json:"backups"`
 		Objects int      `json:"objects"`
 		Bytes   int64    `json:"bytes"`
+
+		Versioned      []string `json:"versioned,omitempty"`
+		VersionedBytes int64    `json:"versionedBytes,omitempty"`
 	} `json:"collected,omitempty"`
+	Checked *struct {
+		Read     int `json:"read"`
+		Repaired int `json:"repaired"`
+	} `json:"checked,omitempty"`
+	Moved *struct {
+		Bytes   int64 `json:"bytes"`
+		Backups int   `json:"backups"`
+	} `json:"moved,omitempty"`
+
+	Notes          []string `json:"notes,omitempty"`
+	Missing        []Loss   `json:"missing,omitempty"`
+	MissingLedgers int      `json:"missingLedgers,omitempty"`
+	Dropped        []Loss   `json:"dropped,omitempty"`
 }
 
 // GroupOffset is where one of Kafka's groups goes on in a partition.

@@ -204,6 +204,8 @@ type Overview struct {
 type BackupAge struct {
 	Last            int64 `json:"last"`            // Unix milliseconds; 0: there is none
 	IntervalSeconds int64 `json:"intervalSeconds"` // 0: they are not scheduled
+	// Problems are those of the object stores.
+	Problems []string `json:"problems,omitempty"`
 }
 
 // Latency is that of the last minute.

@@ -42,6 +42,8 @@ type Daemon struct {
 
 	Storage Storage `json:"storage,omitzero"`
 	Clients Clients `json:"clients,omitzero"`
+	// FailingStores has the errors of the object stores that a broker cannot use, by their names.
+	FailingStores map[string]string `json:"failingStores,omitempty"`
 
 	// These are large, and given only on request.
 	Metrics    string `json:"metrics,omitempty"`

@@ -54,3 +54,36 @@ tests:
               summary: The newest backup is 2h 30m 0s old
               description: The overview of the console says why the last attempt has failed. geminga backup tries again.
       - {alertname: GemingaBackupTooOld, eval_time: 185m}
+
+  - name: a cluster is forked and has lost objects for twenty minutes
+    interval: 1m
+    input_series:
+      - {series: 'geminga_store_forked{job="brokerd", instance="a"}', values: 1x20 0x20}
+      - {series: 'geminga_store_forked{job="brokerd", instance="b"}', values: 1x20 0x20}
+      - {series: 'geminga_store_damaged{job="brokerd", instance="a", needed_by="topic"}', values: 2x20 0x20}
+      - {series: 'geminga_store_damaged{job="brokerd", instance="a", needed_by="backup"}', values: 0x20 3x20}
+    alert_rule_test:
+      - alertname: GemingaStoreForked
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: brokerd}
+            exp_annotations:
+              summary: A clone or a rollback keeps the cluster from deleting objects
+              description: Its object stores grow until you decide which history owns them. geminga stores list says how.
+      - alertname: GemingaObjectsLost
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: brokerd}
+            exp_annotations:
+              summary: Objects of 2 ledgers are damaged or missing, and there is no other copy
+              description: Their readers wait. geminga stores list names the topics.
+      - {alertname: GemingaBackupDamaged, eval_time: 10m}
+      - {alertname: GemingaStoreForked, eval_time: 30m}
+      - {alertname: GemingaObjectsLost, eval_time: 30m}
+      - alertname: GemingaBackupDamaged
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: brokerd}
+            exp_annotations:
+              summary: Some backups lack 3 ledgers
+              description: geminga stores list names those backups. The alert ends when they are deleted or have expired.

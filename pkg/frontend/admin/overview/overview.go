@@ -31,7 +31,7 @@ type Sources struct {
 	// PulseAt calls PulseHere of another broker.
 	PulseAt func(context.Context, ownership.Member) (Pulse, error)
 	// Backups returns how they stand. It is nil without an object store.
-	Backups func() Backups
+	Backups func(ctx context.Context, fresh bool) Backups
 	// Topics is Inventory.Current.
 	Topics func(ctx context.Context, fresh bool) (*inventory.Snapshot, error)
 }
@@ -61,11 +61,12 @@ type Cluster struct {
 	AbsentBrokers []roster.Broker `json:"absentBrokers,omitempty"`
 }
 
-// Backups says how old the newest backup is.
+// Backups says how old the newest backup is, and what is wrong with the object stores.
 type Backups struct {
 	Last            int64    `json:"last"` // the time of its cut in Unix milliseconds; 0: there is none
 	Bytes           int64    `json:"bytes"`
 	IntervalSeconds int64    `json:"intervalSeconds"` // 0: they are taken by hand
+	Problems        []string `json:"problems,omitempty"`
 	Warnings        []string `json:"-"`
 }
 
@@ -90,6 +91,9 @@ func (o *Overview) Describe(ctx context.Context, v inventory.Viewer, fresh bool)
 		for i, m := range live {
 			asked.Go(func() { c.Brokers[i] = o.broker(ctx, m, i == 0, m.ID == leader.ID) })
 		}
+		if o.from.Backups != nil {
+			asked.Go(func() { c.Backups = new(o.from.Backups(ctx, fresh)) })
+		}
 	}
 	topics, err := o.topics(ctx, fresh)
 	asked.Wait()
@@ -103,8 +107,7 @@ func (o *Overview) Describe(ctx context.Context, v inventory.Viewer, fresh bool)
 	}
 	if c.Brokers != nil {
 		c.sumBrokers()
-		if o.from.Backups != nil {
-			c.Backups = new(o.from.Backups())
+		if c.Backups != nil {
 			c.Warnings = append(c.Warnings, c.Backups.Warnings...)
 		}
 		if o.from.Storage != nil {

@@ -191,7 +191,7 @@ export interface Overview {
   absentBrokers?: AbsentBroker[];
   bookies?: Bookie[];
   groups?: RaftGroup[];
-  backups?: { last: number; bytes: number; intervalSeconds: number };
+  backups?: { last: number; bytes: number; intervalSeconds: number; problems?: string[] };
 }
 
 export interface Data {

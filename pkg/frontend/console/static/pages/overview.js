@@ -35,7 +35,7 @@ const missing = (absent = []) => absent.filter(({ state }) => state === 'missing
  * @param {Overview} overview
  * @returns {['bad' | 'warn', string][]}
  */
-function troubles({ warnings, absentBrokers, brokers = [], bookies = [], groups = [] }) {
+function troubles({ warnings, absentBrokers, backups, brokers = [], bookies = [], groups = [] }) {
   /** @param {(broker: typeof brokers[number]) => string[]} said */
   function merged(said) {
     return [...new Set(brokers.flatMap(said))].map((text) => {
@@ -48,6 +48,7 @@ function troubles({ warnings, absentBrokers, brokers = [], bookies = [], groups 
     ...missing(absentBrokers).map(({ name }) => `The broker ${name} is missing. Start it, or forget it on the page Brokers`),
     ...merged(({ reasons = [] }) => reasons.map(({ reason }) => `Not ready: ${reason}`)),
     ...(leaderless ? [`${plural(leaderless, 'group of bookies has', 'groups of bookies have')} no leader`] : []),
+    ...(backups?.problems ?? []),
   ];
   const doubtful = [
     ...warnings,
