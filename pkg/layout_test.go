@@ -307,7 +307,7 @@ var layout = map[string]rules{
 	"storage/journal":         {"readgate series sharedbuf vfs", true, true},
 	"storage/ledger":          {"invariant", false, false},
 	"storage/metadata":        {"invariant ledger", false, false},
-	"storage/objectstore":     {"", false, false},
+	"storage/objectstore":     {"", true, true},
 	"storage/readgate":        {"ring", false, true},
 	"storage/readlane":        {"bookiepb bulk rawconn sharedbuf", true, true},
 	"storage/vfs":             {"", true, true},

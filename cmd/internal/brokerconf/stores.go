@@ -34,7 +34,7 @@ func (c *Config) registerStores(s *settings.Set) {
 		"aws-s3, S3 or filesystem: the kind of the object store named default; empty: there is no such store")
 	s.String(&st.s3.Bucket, "s3ManagedLedgerOffloadBucket", "", "its bucket, which must exist")
 	s.String(&st.anyBucket, "managedLedgerOffloadBucket", "", "the same, if s3ManagedLedgerOffloadBucket is empty")
-	s.String(&st.s3.Region, "s3ManagedLedgerOffloadRegion", "", "its region")
+	s.String(&st.s3.Region, "s3ManagedLedgerOffloadRegion", "", "its region; empty: the one that its server names")
 	s.String(&st.s3.Endpoint, "s3ManagedLedgerOffloadServiceEndpoint", "", "URL of its server; empty: Amazon's").URLs()
 	s.String(&st.fileSystem, "fileSystemURI", "", "file:///directory of the driver filesystem; all brokers must share it").URLs()
 	s.String(&st.credentials.KeyID, "s3ManagedLedgerOffloadCredentialId", "",
@@ -44,7 +44,7 @@ func (c *Config) registerStores(s *settings.Set) {
 		"without a key, take the role of the pod or the machine, which may ask the cloud's metadata service")
 	s.Func("objectStores", "",
 		"further stores, as name=s3://bucket/prefix?endpoint=URL&region=R&profile=P or name=file:///directory, "+
-			"with commas between them; the same on all brokers", st.parseNamed).URLs()
+			"with commas between them; the same on all brokers. An address also takes sse, kmsKeyId, storageClass and addressing", st.parseNamed).URLs()
 	s.Int(&st.cacheMB, "objectStoreCacheSizeMB", 256, settings.Range{Min: 16, Max: 1 << 20},
 		"memory for what is read from stores").In("MiB")
 	s.Int(&o.Uploads, "managedLedgerOffloadMaxThreads", 2, settings.Range{Min: 1, Max: 1024},

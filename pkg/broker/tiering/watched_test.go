@@ -1,12 +1,17 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"testing"
+	"time"
 
+	"geminga/pkg/messaging/archive"
 	"geminga/pkg/storage/objectstore"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storetest"
 )
 
@@ -35,5 +40,75 @@ func TestARefusalToTellOfVersionsIsNoFailure(t *testing.T) {
 	}
 	if keeps, err := objectstore.KeepsVersions(t.Context(), watch(&storetest.Store{})); keeps || err != nil {
 		t.Errorf("a store without versions gives %t, %v", keeps, err)
+	}
+}
+
+// slowStore takes a second for each object, and hangs after so many.
+type slowStore struct {
+	storetest.Store
+	objects int
+}
+
+func (s *slowStore) work(ctx context.Context, objects int) error {
+	for ; objects > 0 && ctx.Err() == nil; objects-- {
+		if s.objects--; s.objects < 0 {
+			<-ctx.Done()
+			break
+		}
+		time.Sleep(time.Second)
+		objectstore.ReportProgress(ctx)
+	}
+	return ctx.Err()
+}
+
+func (s *slowStore) Delete(ctx context.Context, keys ...string) error { return s.work(ctx, len(keys)) }
+
+func (s *slowStore) List(ctx context.Context, _ string) ([]objectstore.Object, error) {
+	return nil, s.work(ctx, 1500)
+}
+
+func TestALongCallEndsOnlyWhenItMakesNoProgress(t *testing.T) {
+	for name, call := range map[string]func(context.Context, *watched) error{
+		"delete": func(ctx context.Context, w *watched) error { return w.Delete(ctx, make([]string, 1500)...) },
+		"list": func(ctx context.Context, w *watched) error {
+			_, err := w.List(ctx, archive.ClusterPrefix("c"))
+			return err
+		},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			w := watch(&slowStore{objects: 1510})
+			if err := call(t.Context(), w); err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+			began := time.Now()
+			err := call(t.Context(), w)
+			if !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != 10*time.Second+batchTime || w.lastFailure.Load() == nil {
+				t.Errorf("%s gives %v after %v, and the failure %v", name, err, time.Since(began), w.lastFailure.Load())
+			}
+		})
+	}
+}
+
+func TestASlowReaderIsNoFailureOfTheStore(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := watch(&storetest.Store{})
+		if err := w.Put(t.Context(), "a", []byte("data")); err != nil {
+			t.Fatal(err)
+		}
+		body, err := w.Get(t.Context(), "a", 0, 0)
+		for err == nil {
+			time.Sleep(2 * requestTime)
+			_, err = body.Read(make([]byte, 1))
+			err = cmp.Or(context.Cause(body.(*watchedBody).ctx), err)
+		}
+		if !errors.Is(err, io.EOF) || body.Close() != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestLedgersGetTheStorageClass(t *testing.T) {
+	if archive.LedgersPrefix != objectstore.BulkPrefix {
+		t.Errorf("ledgers are below %s, and the storage class applies below %s", archive.LedgersPrefix, objectstore.BulkPrefix)
 	}
 }

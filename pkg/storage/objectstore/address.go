@@ -3,9 +3,15 @@ package objectstore
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"net"
 	"net/url"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/minio/minio-go/v7"
 )
 
 // Address says where a store is. It holds no secret.
@@ -15,6 +21,21 @@ type Address struct {
 	Bucket, Prefix   string
 	Endpoint, Region string // an empty endpoint is Amazon's
 	Profile          string // in AWS's file of credentials
+	Addressing       string // virtual or path; empty: virtual for Amazon, Google and Alibaba, and path for other servers
+
+	Encryption   string // AES256 or aws:kms; empty: the bucket's default
+	KMSKeyID     string // empty: the account's default key
+	StorageClass string // of the objects below BulkPrefix; empty: the bucket's default
+}
+
+// The values of Address.Encryption, which are those of S3's header.
+const (
+	sseS3  = "AES256"
+	sseKMS = "aws:kms"
+)
+
+var addressings = map[string]minio.BucketLookupType{
+	"": minio.BucketLookupAuto, "virtual": minio.BucketLookupDNS, "path": minio.BucketLookupPath,
 }
 
 const addressForms = "s3://bucket/prefix?endpoint=https://host:port&region=name or file:///directory"
@@ -37,25 +58,64 @@ func ParseAddress(text string) (Address, error) {
 		return Address{}, errors.New("the parameters of the address cannot be read")
 	}
 	a := Address{Bucket: u.Host, Prefix: strings.Trim(u.Path, "/")}
+	fields := map[string]*string{
+		"endpoint": &a.Endpoint, "region": &a.Region, "profile": &a.Profile, "addressing": &a.Addressing,
+		"sse": &a.Encryption, "kmsKeyId": &a.KMSKeyID, "storageClass": &a.StorageClass,
+	}
 	for name := range query {
-		switch name {
-		case "endpoint":
-			a.Endpoint = query.Get(name)
-		case "region":
-			a.Region = query.Get(name)
-		case "profile":
-			a.Profile = query.Get(name)
-		default:
-			return Address{}, fmt.Errorf("the address has the parameter %.40q, and takes only endpoint, region and profile", name)
+		field := fields[name]
+		if field == nil {
+			return Address{}, fmt.Errorf("the address has the parameter %.40q, and takes only %s", name,
+				strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
 		}
+		*field = query.Get(name)
 	}
 	return a, a.Check()
 }
 
-// Check refuses an endpoint that is no server's URL.
+var (
+	kmsKeyID     = regexp.MustCompile(`^[!-~]*$`)
+	storageClass = regexp.MustCompile(`^[\w.-]*$`)
+)
+
+// Check refuses an endpoint that is no server's URL, and parameters that cannot work.
 func (a Address) Check() error {
 	_, _, err := a.host()
-	return err
+	_, knownAddressing := addressings[a.Addressing]
+	switch {
+	case err != nil:
+		return err
+	case !knownAddressing:
+		return errors.New("addressing must be virtual or path")
+	case a.Addressing == "virtual" && net.ParseIP(a.hostname()) != nil:
+		return errors.New("addressing=virtual needs an endpoint with a host name, not an IP address")
+	case a.Encryption != "" && a.Encryption != sseS3 && a.Encryption != sseKMS:
+		return errors.New("sse must be " + sseS3 + " or " + sseKMS)
+	case a.KMSKeyID != "" && a.Encryption != sseKMS:
+		return errors.New("kmsKeyId needs sse=" + sseKMS)
+	case !kmsKeyID.MatchString(a.KMSKeyID):
+		return errors.New("kmsKeyId must be the id, the alias or the ARN of a key")
+	case !storageClass.MatchString(a.StorageClass):
+		return errors.New("storageClass must be a name such as STANDARD_IA")
+	case a.archives():
+		return fmt.Errorf("objects of the storage class %.40s must be restored before they can be read; "+
+			"choose a class with instant access, such as STANDARD_IA or GLACIER_IR", a.StorageClass)
+	}
+	return nil
+}
+
+// archives reports whether objects of the storage class cannot be read at once. Servers may define classes of their own, so
+// unknown ones are left to the server. Google's ARCHIVE, unlike that of others, has instant access.
+func (a Address) archives() bool {
+	class := strings.ToUpper(a.StorageClass)
+	return class == "GLACIER" || strings.Contains(class, "ARCHIVE") && (class != "ARCHIVE" || !a.isGoogle())
+}
+
+func (a Address) isGoogle() bool { return strings.HasSuffix(a.hostname(), ".googleapis.com") }
+
+func (a Address) hostname() string {
+	host, _, _ := a.host()
+	return strings.ToLower((&url.URL{Host: host}).Hostname())
 }
 
 // host returns what to dial. An endpoint without a scheme uses TLS.
@@ -95,7 +155,7 @@ func (a Address) String() string {
 // Open returns the store at an address. It sends no request.
 func Open(a Address, c Credentials) (Store, error) {
 	if a.Directory != "" {
-		return directory(a.Directory), nil
+		return &directory{root: a.Directory}, nil
 	}
-	return openS3(a, c)
+	return openS3(a, c, nil)
 }

@@ -18,6 +18,12 @@ func TestAddresses(t *testing.T) {
 		"s3://bucket/a/b/?endpoint=http://store:8333&region=r&profile=p": {
 			Bucket: "bucket", Prefix: "a/b", Endpoint: "http://store:8333", Region: "r", Profile: "p",
 		},
+		"s3://bucket?sse=aws:kms&kmsKeyId=arn:aws:kms:eu-west-1:1:key/k&storageClass=GLACIER_IR&addressing=path": {
+			Bucket: "bucket", Encryption: "aws:kms", KMSKeyID: "arn:aws:kms:eu-west-1:1:key/k", StorageClass: "GLACIER_IR", Addressing: "path",
+		},
+		"s3://bucket?endpoint=storage.googleapis.com&storageClass=ARCHIVE": {
+			Bucket: "bucket", Endpoint: "storage.googleapis.com", StorageClass: "ARCHIVE",
+		},
 	} {
 		if got, err := ParseAddress(text); err != nil || got != want {
 			t.Errorf("%s is %+v, %v", text, got, err)
@@ -35,7 +41,7 @@ func TestAddresses(t *testing.T) {
 
 func TestADirectoryKeepsToItselfAndLeavesNoFolders(t *testing.T) {
 	ctx, root := t.Context(), filepath.Join(t.TempDir(), "not yet there")
-	store := directory(root)
+	store := &directory{root: root}
 	for _, key := range []string{"../outside", "/absolute", "a/../../outside", ""} {
 		if store.Put(ctx, key, nil) == nil || store.Delete(ctx, key) == nil {
 			t.Errorf("%q is taken", key)

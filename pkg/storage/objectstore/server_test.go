@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,39 +13,53 @@ import (
 
 var testKey = Credentials{KeyID: "tester", Secret: "hush"}
 
-// server is a mock of S3 on loopback, which records the requests.
+// server is a mock of S3, and of every other host. It takes the place of the network, so no request leaves the process.
 type server struct {
-	url string
+	handle http.HandlerFunc // the answer is a success wherever this writes nothing
 
 	mu       sync.Mutex
 	requests []*http.Request
 }
 
-// newServer answers with success wherever handle writes nothing. handle may be nil.
-func newServer(t *testing.T, handle http.HandlerFunc) *server {
-	s := &server{}
-	listener := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+func newServer(handle http.HandlerFunc) *server { return &server{handle: handle} }
+
+func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Body != nil {
 		_, _ = io.Copy(io.Discard, r.Body)
-		s.mu.Lock()
-		s.requests = append(s.requests, r)
-		s.mu.Unlock()
-		answer := httptest.NewRecorder()
-		if handle != nil {
-			handle(answer, r)
-		}
-		if answer.Code == http.StatusOK && answer.Body.Len() == 0 {
-			succeed(answer, r)
-		}
-		w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
-		for name, values := range answer.Header() {
-			w.Header()[name] = values
-		}
-		w.WriteHeader(answer.Code)
-		_, _ = answer.Body.WriteTo(w)
-	}))
-	t.Cleanup(listener.Close)
-	s.url = listener.URL
-	return s
+	}
+	s.mu.Lock()
+	s.requests = append(s.requests, r)
+	s.mu.Unlock()
+	answer := httptest.NewRecorder()
+	answer.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
+	if s.handle != nil {
+		s.handle(answer, r)
+	}
+	if answer.Code == http.StatusOK && answer.Body.Len() == 0 {
+		succeed(answer, r)
+	}
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
+	return answer.Result(), nil
+}
+
+// taken returns the requests since the last call.
+func (s *server) taken() []*http.Request {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	requests := s.requests
+	s.requests = nil
+	return requests
+}
+
+// signer returns the access key and the region of a request's signature, or empty strings.
+func signer(r *http.Request) (keyID, region string) {
+	_, scope, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+	if parts := strings.Split(scope, "/"); len(parts) > 2 {
+		return parts[0], parts[2]
+	}
+	return "", ""
 }
 
 func succeed(w http.ResponseWriter, r *http.Request) {
@@ -68,16 +83,46 @@ func refuse(w http.ResponseWriter, status int, code string, more ...string) {
 	fmt.Fprintf(w, "<Error><Code>%s</Code>%s</Error>", code, strings.Join(more, ""))
 }
 
-// open returns a bucket of the server. The parameters begin with &.
+// open returns a bucket. Unless the parameters name an endpoint, it has one that is not Amazon's.
 func (s *server) open(t *testing.T, parameters string, c Credentials) Store {
 	t.Helper()
-	address, err := ParseAddress("s3://bucket/prefix?endpoint=" + s.url + parameters)
+	address, err := ParseAddress("s3://bucket/prefix?" + parameters + "&endpoint=https://store.test")
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := Open(address, c)
+	store, err := openS3(address, c, s)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return store
+}
+
+// everyCall are the calls of a Store.
+var everyCall = map[string]func(context.Context, Store) error{
+	"put":    func(ctx context.Context, s Store) error { return s.Put(ctx, "a/b", []byte("data")) },
+	"delete": func(ctx context.Context, s Store) error { return s.Delete(ctx, "a/b") },
+	"get": func(ctx context.Context, s Store) error {
+		_, err := ReadAll(ctx, s, "a/b")
+		return err
+	},
+	"list": func(ctx context.Context, s Store) error {
+		_, err := s.List(ctx, "a/")
+		return err
+	},
+}
+
+func wantError(t *testing.T, err error, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if err == nil || !strings.Contains(err.Error(), part) || strings.Contains(err.Error(), "hush") {
+			t.Errorf("the error is %v; it should say %q, and no secret", err, part)
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

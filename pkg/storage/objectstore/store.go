@@ -9,6 +9,10 @@ import (
 // ErrNotFound says that a store has answered that it has no such object. A store that cannot tell gives another error.
 var ErrNotFound = errors.New("no such object")
 
+// BulkPrefix begins the keys of the objects that get the storage class of an Address. The others are small or short-lived, and a
+// class for infrequent access would bill them for its minimum size and duration.
+const BulkPrefix = "ledgers/"
+
 // Object is an item of a listing.
 type Object struct {
 	Key  string
@@ -19,7 +23,7 @@ type Object struct {
 type Store interface {
 	// Put stores an object whole or not at all. After an error it may still appear.
 	Put(ctx context.Context, key string, data []byte) error
-	// Get reads a range of an object. A length of 0 means the whole object.
+	// Get reads a range of an object. A length of 0 means the whole object. The context also applies to the body.
 	Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error)
 	// List returns all objects below a prefix that ends with a slash, in any order.
 	List(ctx context.Context, prefix string) ([]Object, error)
@@ -39,6 +43,21 @@ func KeepsVersions(ctx context.Context, s Store) (bool, error) {
 		return v.KeepsVersions(ctx)
 	}
 	return false, nil
+}
+
+type progressKey struct{}
+
+// WithProgress returns a context for List or Delete, whose duration depends on the number of objects. The store calls report,
+// from any goroutine, whenever a part of the work is done. So the caller can tell a long call from one that hangs.
+func WithProgress(ctx context.Context, report func()) context.Context {
+	return context.WithValue(ctx, progressKey{}, report)
+}
+
+// ReportProgress is how a Store calls the function of WithProgress, if there is one.
+func ReportProgress(ctx context.Context) {
+	if report, ok := ctx.Value(progressKey{}).(func()); ok {
+		report()
+	}
 }
 
 // ReadAll returns a whole object.
