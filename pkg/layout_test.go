@@ -41,8 +41,8 @@ var layout = map[string]rules{
 	"broker/backup/gate":     {"ledger metadata sharedlog versionedkey", false, true},
 	"broker/backup/manifest": {"archive ledger ledgerlist metadata objectstore recordcodec", false, false},
 	"broker/backup/restore": {
-		"acl catalog cursor cut ledger ledgerlist manifest metadata naming offsetgap schema subjects subscription topic " +
-			"txnstate", false, false,
+		"access acl authz catalog cursor cut ledger ledgerlist manifest metadata naming offsetgap policy schema subjects " +
+			"subscription topic txnstate", false, false,
 	},
 	"broker/tiering": {
 		"archive clusteruuid jobs ledger ledgerlist metadata metastore objectstore offload policy sharedlog", true, true,

@@ -20,6 +20,18 @@ func aclKey(b acl.Binding) string {
 		b.ResourceType.String(), b.PatternType.String(), b.Name, b.Principal, b.Host, b.Operation.String(), b.Permission.String())
 }
 
+// PutACL returns the operation that stores a binding. Its transaction must also raise CounterKey.
+func PutACL(b acl.Binding) metadata.Operation { return put(aclKey(b), b) }
+
+// DecodeACL reads a record below metadata.ACLsPrefix. It refuses one that is damaged or of a newer build.
+func DecodeACL(item metadata.Item) (acl.Binding, error) {
+	var b acl.Binding
+	if err := decode(item, &b); err != nil {
+		return acl.Binding{}, err
+	}
+	return b, b.Validate()
+}
+
 func (s *Store) applyACLLocked(item metadata.Item) error {
 	s.revocations.Add(1)
 	s.mu.acls.Remove(s.mu.aclsByKey[item.Key])
@@ -28,11 +40,7 @@ func (s *Store) applyACLLocked(item metadata.Item) error {
 	if item.Version == 0 {
 		return nil
 	}
-	var b acl.Binding
-	err := decode(item, &b)
-	if err == nil {
-		err = b.Validate()
-	}
+	b, err := DecodeACL(item)
 	if err != nil {
 		s.mu.unreadable[item.Key] = true
 		return err
@@ -96,7 +104,7 @@ func (s *Store) lowerFormat(ctx context.Context, denials int) ([]metadata.Operat
 func (s *Store) RaiseFormat(ctx context.Context, txn metadata.Txn) (metadata.Txn, error) {
 	cluster, err := s.meta.Get(ctx, metadata.ClusterKey)
 	raise := metadata.SetFormat(cluster, metadata.FormatWithDenials)
-	return txn.If(metadata.ClusterKey, cluster.Version).Then(raise...).Then(metadata.Add(counterKey, 1)), err
+	return txn.If(metadata.ClusterKey, cluster.Version).Then(raise...).Then(metadata.Add(CounterKey, 1)), err
 }
 
 // LowerFormat is called when a scalable topic has been deleted.
@@ -125,7 +133,7 @@ func (s *Store) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
 			ops, err = s.setFormat(ctx, metadata.FormatWithDenials)
 		}
 		for _, b := range missing {
-			ops = append(ops, put(aclKey(b), b))
+			ops = append(ops, PutACL(b))
 		}
 		return ops, err
 	})

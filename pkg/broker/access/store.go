@@ -22,15 +22,18 @@ import (
 	"geminga/pkg/sys/jobs"
 )
 
+// The keys and the limits of the records, which a restore writes too.
 const (
-	usersPrefix  = metadata.AccessPrefix + "users/"
+	// UsersPrefix begins the keys of users.
+	UsersPrefix  = metadata.AccessPrefix + "users/"
 	quotasPrefix = metadata.AccessPrefix + "quotas/"
-	counterKey   = metadata.AccessPrefix + "version" // it sorts last, so a watch that begins anew delivers it last
+	// CounterKey is raised by each change. It sorts last, so a watch that begins anew delivers it last.
+	CounterKey = metadata.AccessPrefix + "version"
 
 	// MaxRecords bounds the ACLs, the users and the quotas, each.
 	MaxRecords = 100_000
-	// perTxn records of the largest size fit into a transaction.
-	perTxn = 500
+	// RecordsPerTxn records of the largest size fit into a transaction.
+	RecordsPerTxn = 500
 )
 
 // Errors that the caller can mend.
@@ -38,6 +41,9 @@ var (
 	ErrTooMany     = fmt.Errorf("a cluster has at most %d ACLs, and as many users and quotas", MaxRecords)
 	ErrOlderBroker = errors.New("a broker runs an older build, which would not apply this: finish the upgrade first")
 )
+
+// DefaultHome is the default of Options.Home.
+var DefaultHome = naming.NamespaceName{Tenant: "public", Namespace: "default"}
 
 // Options are the settings of a Store.
 type Options struct {
@@ -66,14 +72,14 @@ type Store struct {
 		unreadable map[string]bool // the keys of ACLs
 		users      map[string]User // by key
 		synced     bool
-		version    int64         // of counterKey
+		version    int64         // of CounterKey
 		changed    chan struct{} // closed and replaced after each batch of the watch
 	}
 }
 
 // New returns a store that is empty until Follow has delivered the records.
 func New(o Options, meta *metastore.Store, log *slog.Logger) *Store {
-	o.Home = cmp.Or(o.Home, naming.NamespaceName{Tenant: "public", Namespace: "default"})
+	o.Home = cmp.Or(o.Home, DefaultHome)
 	s := &Store{opts: o, log: log, meta: meta, decoySecret: []byte(rand.Text()), changing: make(chan struct{}, 1)}
 	s.quotas = map[string]quota.Entity{}
 	s.mu.acls = acl.NewSet(o.Home)
@@ -100,11 +106,11 @@ func (s *Store) apply(items []metadata.Item, synced bool) {
 	s.mu.Lock()
 	for _, item := range items {
 		switch {
-		case item.Key == counterKey:
+		case item.Key == CounterKey:
 			s.mu.version = item.Version
 		case strings.HasPrefix(item.Key, metadata.ACLsPrefix):
 			unread = append(unread, s.applyACLLocked(item))
-		case strings.HasPrefix(item.Key, usersPrefix):
+		case strings.HasPrefix(item.Key, UsersPrefix):
 			unread = append(unread, s.applyUserLocked(item))
 		}
 	}
@@ -147,7 +153,7 @@ func (s *Store) CatchUp(ctx context.Context) error {
 }
 
 func (s *Store) catchUp(ctx context.Context) (version int64, _ error) {
-	counter, err := s.meta.Get(ctx, counterKey)
+	counter, err := s.meta.Get(ctx, CounterKey)
 	if err != nil {
 		return 0, err
 	}
@@ -189,8 +195,8 @@ func (s *Store) change(ctx context.Context, plan func() ([]metadata.Operation, e
 		if err := s.checkBrokers(ops); err != nil {
 			return err
 		}
-		for some := range slices.Chunk(ops, perTxn) {
-			out, err := s.meta.Commit(ctx, metadata.Txn{}.If(counterKey, version).Then(some...).Then(metadata.Add(counterKey, 1)))
+		for some := range slices.Chunk(ops, RecordsPerTxn) {
+			out, err := s.meta.Commit(ctx, metadata.Txn{}.If(CounterKey, version).Then(some...).Then(metadata.Add(CounterKey, 1)))
 			if err != nil {
 				return err
 			}

@@ -54,7 +54,7 @@ func (s *Store) applyUserLocked(item metadata.Item) error {
 }
 
 func (s *Store) user(name string) (u User, all int) {
-	key := keyOf(usersPrefix, name)
+	key := keyOf(UsersPrefix, name)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.mu.users[key], len(s.mu.users)
@@ -114,7 +114,7 @@ func (s *Store) ChangeUser(ctx context.Context, c UserChange) error {
 			return nil, fmt.Errorf("%w: %.200q", ErrNoCredential, c.Name)
 		}
 		repeated = true
-		switch key := keyOf(usersPrefix, c.Name); {
+		switch key := keyOf(UsersPrefix, c.Name); {
 		case len(after.Credentials) == 0:
 			return []metadata.Operation{metadata.Delete(key)}, nil
 		case len(before.Credentials) == 0 && users >= MaxRecords:

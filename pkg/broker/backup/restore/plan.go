@@ -3,7 +3,6 @@ package restore
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,7 +17,6 @@ import (
 	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/security/acl"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 )
@@ -35,7 +33,9 @@ type Input struct {
 
 	Cluster     cut.Metadata // as it is now
 	ClusterName string
-	Now         time.Time
+	// Home is the namespace of the topics that ACLs name without one. The default is access.DefaultHome.
+	Home naming.NamespaceName
+	Now  time.Time
 }
 
 // Plan is what a restore does.
@@ -64,6 +64,8 @@ type planner struct {
 	inTheWay   []string
 	before     []string // the partitions that have come from this backup already
 	replicated bool
+	states     map[naming.TopicName]state // of the cluster's topics
+	rights     rights
 
 	shareConfigs map[string]string // the keys of the configs of restored share groups, by group
 }
@@ -81,6 +83,7 @@ func New(in *Input) (*Plan, error) {
 	p := &planner{Input: in, scope: s, keys: slices.Sorted(maps.Keys(in.Manifest.Records)), namespaces: map[string]bool{}}
 	p.Topics = map[[16]byte]naming.TopicName{}
 	p.shareConfigs = map[string]string{}
+	p.states, p.rights = p.statesOfTopics(), newRights()
 	topics, err := p.topicsInScope()
 	if err != nil {
 		return nil, err
@@ -94,8 +97,8 @@ func New(in *Input) (*Plan, error) {
 		}
 	}
 	for _, step := range []func([]*wholeTopic) error{
-		p.checkEmpty, p.raiseFormat, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addPackages, p.addTopics,
-		p.addLogs,
+		p.checkEmpty, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addPackages, p.addTopics,
+		p.addLogs, p.addAccess,
 	} {
 		if err := step(topics); err != nil {
 			return nil, err
@@ -116,9 +119,7 @@ func (p *planner) addNotes() {
 	if len(p.before) > 0 {
 		p.Notes = append(p.Notes, "These were restored from this backup before, and were left as they are now: "+some(p.before)+".")
 	}
-	if !p.scope.whole() && len(p.below(metadata.ACLsPrefix)) > 0 {
-		p.Notes = append(p.Notes, "The backup has ACLs, which only a whole restore brings back. This cluster's own ACLs apply.")
-	}
+	p.noteGrants()
 	if p.replicated {
 		p.Notes = append(p.Notes, "Geo-replication was on in the backup, and is off here. What had not been sent is not sent.")
 	}
@@ -230,15 +231,6 @@ func (p *planner) checkEmpty([]*wholeTopic) error {
 // systemTenant has the topics of health checks, which a cluster may have before anybody has used it.
 const systemTenant = "pulsar"
 
-// raiseFormat locks older builds out before anything is written that they would misread.
-func (p *planner) raiseFormat(topics []*wholeTopic) error {
-	scalable := slices.ContainsFunc(topics, func(t *wholeTopic) bool { return p.scalableRecord(t.from) != nil })
-	if scalable || p.scope.whole() && slices.ContainsFunc(p.below(metadata.ACLsPrefix), p.isDenial) {
-		p.write(metadata.ClusterKey, metadata.SetFormat(p.Cluster[metadata.ClusterKey], metadata.FormatWithDenials)...)
-	}
-	return nil
-}
-
 // addOthers adds what belongs to the cluster as a whole. A record that the cluster has already stays.
 func (p *planner) addOthers([]*wholeTopic) error {
 	if !p.scope.whole() {
@@ -247,23 +239,18 @@ func (p *planner) addOthers([]*wholeTopic) error {
 	known := []string{
 		metadata.TenantsPrefix, metadata.NamespacesPrefix, metadata.PartitionedPrefix, metadata.CursorsPrefix, metadata.DedupPrefix,
 		metadata.TopicPoliciesPrefix, metadata.SchemasPrefix, metadata.SchemaVersionsPrefix, metadata.SchemaIndexPrefix,
-		metadata.ScalablePrefix, subjects.Prefix,
+		metadata.ScalablePrefix, subjects.Prefix, metadata.AccessPrefix,
 	}
 	if !p.WithReplication {
 		known = append(known, metadata.ClustersPrefix)
 	}
 	for _, key := range p.keys {
 		handled := slices.ContainsFunc(known, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
-		if !handled && p.Cluster[key].Version == 0 {
+		if !handled && p.Cluster[key].Version == 0 && !p.isRevokedSetting(key) {
 			p.put(key, p.Manifest.Records[key])
 		}
 	}
 	return nil
-}
-
-func (p *planner) isDenial(key string) bool {
-	var b acl.Binding
-	return json.Unmarshal(p.Manifest.Records[key], &b) != nil || b.Permission == acl.Deny
 }
 
 // addLogs adds the coordinators last, since they act on topics as soon as they are loaded: first the groups, which take part in

@@ -34,7 +34,9 @@ func (f fields) encode() []byte {
 	return value
 }
 
-func tenantExists(record []byte) bool { return record != nil && string(record) != `"deleted"` }
+const deletedTenant = `"deleted"`
+
+func tenantExists(record []byte) bool { return record != nil && string(record) != deletedTenant }
 
 func namespaceExists(record fields) bool {
 	return len(record) > 0 && record["deleted"] == nil && record["unused"] == nil
@@ -52,8 +54,9 @@ func (p *planner) addTenants([]*wholeTopic) error {
 		switch {
 		case !tenantExists(record) && p.scope.whole():
 			p.put(toKey, record)
-		case tenantExists(record) && (p.scope.whole() || !tenantExists(p.Cluster[toKey].Value)):
+		case tenantExists(record) && (p.scope.whole() || !p.hasTenant(to[0])):
 			f := fieldsOf(record)
+			p.limitAdmins(f, from, to)
 			p.adaptClusters(f, "allowedClusters")
 			p.put(toKey, f.encode())
 		}
@@ -86,6 +89,7 @@ func (p *planner) addNamespaces([]*wholeTopic) error {
 		if bundles := have["bundles"]; bundles != nil {
 			want["bundles"] = bundles
 		}
+		p.limitNamespace(want, from, to)
 		p.put(toKey, p.adaptRecord(want))
 	}
 	return nil

@@ -79,6 +79,8 @@ func (r *Request) Check() error {
 
 func (s scope) whole() bool { return len(s.from) == 0 }
 
+func (s scope) renames() bool { return !slices.Equal(s.from, s.to) }
+
 // rename returns the new name of something that is in the scope or that contains it, or false.
 func (s scope) rename(p path) (path, bool) {
 	n := min(len(p), len(s.from))

@@ -129,12 +129,11 @@ func (p *planner) statesOfTopics() map[naming.TopicName]state {
 }
 
 func (p *planner) addTopics(topics []*wholeTopic) error {
-	states := p.statesOfTopics()
 	var skipped []string
 	for _, t := range topics {
 		switch {
-		case !p.isOccupied(t, states[t.to]):
-			if err := p.addTopic(t, states[t.to]); err != nil {
+		case !p.isOccupied(t, p.states[t.to]):
+			if err := p.addTopic(t, p.states[t.to]); err != nil {
 				return fmt.Errorf("%s: %w", t.from, err)
 			}
 		case p.SkipExisting:
@@ -178,9 +177,10 @@ func (p *planner) addTopic(t *wholeTopic, s state) error {
 		}
 	}
 	if s == absent {
+		p.noteRestored(t)
 		p.addSchema(t)
 		if record := p.Manifest.Records[policiesKey(t.from)]; record != nil {
-			p.put(policiesKey(t.to), p.adaptRecord(fieldsOf(record)))
+			p.put(policiesKey(t.to), p.adaptRecord(p.limitTopic(fieldsOf(record), t)))
 		} else if p.Cluster[policiesKey(t.to)].Version != 0 {
 			p.write(policiesKey(t.to), metadata.Delete(policiesKey(t.to)))
 		}
@@ -188,6 +188,9 @@ func (p *planner) addTopic(t *wholeTopic, s state) error {
 	record := fieldsOf(p.Manifest.Records[partitionedKey(t.from)])
 	id := catalog.TopicInfo{Name: t.from}
 	for _, partition := range t.partitions {
+		if to, _ := p.scope.renameTopic(partition); s == restored && !p.isRestored(topic.Key(to)) {
+			p.noteRestored(t) // it may have been denied to somebody since the restore was cut short
+		}
 		if partition.Partition < 0 {
 			id.CreatedAt = p.Manifest.Lists[topic.Key(partition)].CreatedAt
 		}
@@ -261,6 +264,7 @@ func (p *planner) addPartition(from naming.TopicName) error {
 		}
 		p.addShareConfigs(item)
 		name, _ := metadata.CursorName(key)
+		p.rights.subscriptions[name] = true
 		ops = append(ops, metadata.Put(metadata.CursorKey(toKey, name), item.Value))
 	}
 	if snapshot := p.Manifest.Records[metadata.DedupKey(fromKey)]; snapshot != nil {

@@ -1,0 +1,317 @@
+package restore
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/policy"
+	"geminga/pkg/security/authz"
+	"geminga/pkg/storage/metadata"
+)
+
+// rights is what the steps of a plan have found out about permissions.
+type rights struct {
+	// restored has the new name of each tenant, namespace and topic that gets its denials.
+	restored      map[region]region
+	given         map[string]bool   // the roles that get a grant, or become admins
+	subscriptions map[string]bool   // the names of the restored ones
+	rules         map[string]grants // of the namespaces that the plan writes, by key
+
+	withheld  map[string]bool // what the backup allows and the restore does not, for people
+	strangers map[string]bool // the roles that the destination lets in, and the backup did not
+	compared  map[string]bool // the keys of the namespaces in which those have been looked for
+
+	// These are about the cluster, and are filled when they are first needed.
+	implicitTenants map[string]bool // those with a namespace
+	usedNamespaces  map[string]bool // the keys of those with a topic
+}
+
+func newRights() rights {
+	return rights{
+		restored: map[region]region{}, given: map[string]bool{}, subscriptions: map[string]bool{}, rules: map[string]grants{},
+		withheld: map[string]bool{}, strangers: map[string]bool{}, compared: map[string]bool{},
+	}
+}
+
+// grants are the permissions in the record of a namespace or of a topic's policies.
+type grants struct {
+	policy.Permissions `json:"auth_policies"`
+	Mode               string `json:"subscription_auth_mode"`
+}
+
+const prefixMode = "Prefix"
+
+func grantsIn(record fields) (g grants) {
+	_ = json.Unmarshal(record["policies"], &g) // there may be none
+	return g
+}
+
+func (g *grants) empty() bool {
+	return len(g.Roles)+len(g.Topics)+len(g.Subscriptions) == 0 && g.Mode != prefixMode
+}
+
+// storeIn leaves a record as it is if it has these grants.
+func (g *grants) storeIn(record fields) {
+	if reflect.DeepEqual(*g, grantsIn(record)) {
+		return
+	}
+	policies := fieldsOf(record["policies"])
+	policies.set("auth_policies", g.Permissions)
+	if g.Mode != "" {
+		policies.set("subscription_auth_mode", g.Mode)
+	}
+	record.set("policies", policies)
+}
+
+func adminsIn(record fields) (roles []string) {
+	_ = json.Unmarshal(record["adminRoles"], &roles) // there may be none
+	return roles
+}
+
+// isSource reports that this cluster has taken the backup, or has been restored from it as a whole. What the backup has and this
+// cluster lacks has then been deleted.
+func (p *planner) isSource() bool {
+	uuid, restored := p.Cluster[metadata.UUIDKey], p.Cluster[wholeDoneKey]
+	return uuid.Version != 0 && string(uuid.Value) == p.Backup.Cluster ||
+		restored.Version != 0 && string(restored.Value) == p.Backup.ID
+}
+
+// limits reports whether the permissions in the cluster's record of a key limit those of the backup. They do not if a new
+// cluster has a record without any, as a setup script or a client leaves it, and is restored as a whole.
+func (p *planner) limits(key string, hasPermissions bool) bool {
+	begun := p.Cluster[wholeBegunKey]
+	writtenSince := begun.Version != 0 && p.Cluster[key].Version >= begun.Version
+	return !p.scope.whole() || p.isSource() || hasPermissions || writtenSince
+}
+
+func (p *planner) withhold(what string) { p.rights.withheld[what] = true }
+
+// hasTenant is also true of a tenant that has no record, and has come with a namespace.
+func (p *planner) hasTenant(tenant string) bool {
+	if tenantExists(p.Cluster[metadata.TenantKey(tenant)].Value) {
+		return true
+	}
+	if p.rights.implicitTenants == nil {
+		p.rights.implicitTenants = map[string]bool{}
+		for key, item := range p.Cluster {
+			if parts, ok := partsOf(key, metadata.NamespacesPrefix, 2); ok && namespaceExists(fieldsOf(item.Value)) {
+				p.rights.implicitTenants[parts[0]] = true
+			}
+		}
+	}
+	return p.rights.implicitTenants[tenant]
+}
+
+// takesOverBuiltIn reports that something would be restored as a tenant or a namespace that every cluster has without a record.
+// Its admins and grants must not become those of what everybody uses.
+func (p *planner) takesOverBuiltIn(from, to path, toKey string) bool {
+	builtIn := slices.Contains([]string{"public", systemTenant, "public/default"}, strings.Join(to, "/"))
+	return builtIn && !slices.Equal(from, to) && p.Cluster[toKey].Version == 0
+}
+
+// limitAdmins takes the admins out of a tenant's record that the tenant has lost since the backup.
+func (p *planner) limitAdmins(record fields, from, to path) {
+	key, admins := metadata.TenantKey(from[0]), adminsIn(record)
+	present := adminsIn(fieldsOf(p.Cluster[key].Value))
+	limited := p.hasTenant(from[0]) && p.limits(key, len(present) > 0)
+	builtIn := p.takesOverBuiltIn(from, to, metadata.TenantKey(to[0]))
+	kept := []string{}
+	for _, role := range admins {
+		if builtIn || limited && !slices.Contains(present, role) {
+			p.withhold(fmt.Sprintf("%q as an admin of %s", role, to[0]))
+			continue
+		}
+		kept, p.rights.given[role] = append(kept, role), true
+	}
+	if len(kept) < len(admins) {
+		record.set("adminRoles", kept)
+	}
+	if !builtIn {
+		p.rights.restored[regionAt(from)] = regionAt(to)
+	}
+}
+
+// limitNamespace is limitAdmins for the grants of a namespace. It also adds the limits on subscriptions that it has got since.
+func (p *planner) limitNamespace(record fields, from, to path) {
+	key, toKey, name := metadata.NamespaceKey(from[0], from[1]), metadata.NamespaceKey(to[0], to[1]), strings.Join(to, "/")
+	g, have := grantsIn(record), fieldsOf(p.Cluster[key].Value)
+	if present := grantsIn(have); namespaceExists(have) && p.limits(key, !present.empty()) {
+		p.limitGrants(&g, present, name)
+	}
+	if p.takesOverBuiltIn(from, to, toKey) {
+		p.limitGrants(&g, grants{}, name)
+	} else {
+		p.rights.restored[regionAt(from)] = regionAt(to)
+	}
+	g.storeIn(record)
+	p.noteGiven(g)
+	p.rights.rules[toKey] = g
+}
+
+func (p *planner) limitGrants(g *grants, present grants, of string) {
+	p.limitRoles(g.Roles, present.Roles, of)
+	for topic, roles := range g.Topics {
+		p.limitRoles(roles, present.Topics[topic], topic)
+	}
+	for name, roles := range present.Subscriptions {
+		if len(roles) > 0 && g.Subscriptions == nil {
+			g.Subscriptions = policy.Map[[]string]{}
+		}
+		if len(roles) > 0 { // not the roles in both lists, since a subscription without any is open to all
+			g.Subscriptions[name] = roles
+		}
+	}
+	if present.Mode == prefixMode {
+		g.Mode = prefixMode
+	}
+}
+
+func (p *planner) limitRoles(roles, present policy.Map[[]string], of string) {
+	for role := range roles {
+		p.keepActions(roles, role, of, func(action string) bool { return slices.Contains(present[role], action) })
+	}
+}
+
+func (p *planner) keepActions(roles policy.Map[[]string], role, of string, keep func(action string) bool) {
+	var kept []string
+	for _, action := range roles[role] {
+		if keep(action) {
+			kept = append(kept, action)
+		} else {
+			p.withhold(fmt.Sprintf("%s on %s for %q", action, of, role))
+		}
+	}
+	roles[role] = kept
+	if len(kept) == 0 {
+		delete(roles, role)
+	}
+}
+
+func (p *planner) noteGiven(g grants) {
+	for _, roles := range append(slices.Collect(maps.Values(g.Topics)), g.Roles) {
+		for role := range roles {
+			p.rights.given[role] = true
+		}
+	}
+}
+
+// hasTopic reports that a topic's permissions in the cluster are its present ones, and not what its deletion has left.
+func (p *planner) hasTopic(n naming.TopicName) bool {
+	if !n.IsPersistent() && p.Cluster[policiesKey(n)].Version != 0 {
+		return true
+	}
+	scalable := n.IsPersistent() && p.Cluster[scalableKey(n)].Version != 0
+	return scalable || p.states[n] != absent || p.Cluster[partitionedKey(n)].Version != 0
+}
+
+// limitTopic is limitAdmins for the policies of a topic. It also takes consume from a role that could use more subscriptions in
+// the destination's namespace than in the source's.
+func (p *planner) limitTopic(record fields, t *wholeTopic) fields {
+	g := grantsIn(record)
+	for _, name := range []naming.TopicName{t.from, t.to} {
+		key := policiesKey(name)
+		if present := grantsIn(fieldsOf(p.Cluster[key].Value)); p.hasTopic(name) && p.limits(key, !present.empty()) {
+			p.limitRoles(g.Roles, present.Roles, t.to.String())
+		}
+	}
+	if len(g.Roles) > 0 && !p.scope.whole() {
+		fromKey, toKey := namespaceKey(t.from), namespaceKey(t.to)
+		then, now := grantsIn(fieldsOf(p.Manifest.Records[fromKey])), grantsIn(fieldsOf(p.Cluster[fromKey].Value))
+		there, written := p.rights.rules[toKey]
+		if !written {
+			there = grantsIn(fieldsOf(p.Cluster[toKey].Value))
+		}
+		for role := range g.Roles {
+			if there.opensMore(then, role) || there.opensMore(now, role) {
+				p.keepActions(g.Roles, role, t.to.String(), func(action string) bool { return action != string(authz.Consume) })
+			}
+		}
+	}
+	g.storeIn(record)
+	p.noteGiven(g)
+	return record
+}
+
+// opensMore reports whether one namespace lets a role use a subscription that another one does not. The role may be a pattern.
+func (g *grants) opensMore(other grants, role string) bool {
+	for name, allowed := range other.Subscriptions {
+		own := g.Subscriptions[name]
+		stranger := func(r string) bool { return !slices.Contains(allowed, r) && (r == role || strings.Contains(role, "*")) }
+		if len(allowed) > 0 && (len(own) == 0 && stranger(role) || slices.ContainsFunc(own, stranger)) {
+			return true
+		}
+	}
+	return other.Mode == prefixMode && g.Mode != prefixMode
+}
+
+func namespaceKey(n naming.TopicName) string {
+	return metadata.NamespaceKey(n.Tenant, n.NamespaceName().Local())
+}
+
+// noteRestored gives a topic its denials. If it is restored with its namespace, and that has no topics, the namespace gets all
+// of its own too, as when a script has created it again.
+func (p *planner) noteRestored(t *wholeTopic) {
+	from, to := pathOf(t.from), pathOf(t.to)
+	p.rights.restored[regionAt(from)] = regionAt(to)
+	if p.rights.usedNamespaces == nil {
+		p.rights.usedNamespaces = map[string]bool{}
+		for key := range p.Cluster {
+			if name, ok := nameIn(key); ok {
+				p.rights.usedNamespaces[namespaceKey(name)] = true
+			}
+		}
+	}
+	if len(p.scope.from) <= 2 && !p.rights.usedNamespaces[namespaceKey(t.to)] {
+		p.rights.restored[regionAt(from[:2])] = regionAt(to[:2])
+	}
+	if key := namespaceKey(t.to); !p.rights.compared[key] && !p.scope.whole() && (key != namespaceKey(t.from) || !p.isSource()) {
+		p.rights.compared[key] = true
+		p.noteStrangers(rolesIn(t.to, func(key string) []byte { return p.Cluster[key].Value }),
+			rolesIn(t.from, func(key string) []byte { return p.Manifest.Records[key] }))
+	}
+}
+
+// rolesIn returns those that may use all topics of a topic's namespace.
+func rolesIn(n naming.TopicName, record func(key string) []byte) []string {
+	tenant, namespace := fieldsOf(record(metadata.TenantKey(n.Tenant))), fieldsOf(record(namespaceKey(n)))
+	return slices.AppendSeq(adminsIn(tenant), maps.Keys(grantsIn(namespace).Roles))
+}
+
+func (p *planner) noteStrangers(now, before []string) {
+	for _, role := range now {
+		if !slices.Contains(before, role) {
+			p.rights.strangers[fmt.Sprintf("%q", role)] = true
+		}
+	}
+}
+
+// isRevokedSetting reports a stored setting about roles, such as superUserRoles, that this cluster has deleted since the backup.
+func (p *planner) isRevokedSetting(key string) bool {
+	name, isSetting := metadata.SettingName(key)
+	lower := strings.ToLower(name)
+	revoked := isSetting && p.isSource() && (strings.Contains(lower, "role") || strings.Contains(lower, "auth"))
+	if revoked {
+		p.withhold("the setting " + name)
+	}
+	return revoked
+}
+
+func (p *planner) noteGrants() {
+	sorted := func(set map[string]bool) string { return some(slices.Sorted(maps.Keys(set))) }
+	if len(p.rights.given) > 0 && !p.scope.whole() {
+		p.Notes = append(p.Notes, "These roles got their grants or their place as admins back: "+sorted(p.rights.given)+".")
+	}
+	if len(p.rights.withheld) > 0 {
+		p.Notes = append(p.Notes, "These permissions of the backup were left out, because they would allow more than this cluster does: "+
+			sorted(p.rights.withheld)+".")
+	}
+	if len(p.rights.strangers) > 0 {
+		p.Notes = append(p.Notes, "The permissions of the destination apply to the restored topics. They name roles that the backup "+
+			"did not: "+sorted(p.rights.strangers)+".")
+	}
+}
