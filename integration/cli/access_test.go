@@ -54,7 +54,7 @@ func TestARestoredTenantKeepsItsDenials(t *testing.T) {
 	b.ok("acls", "deny", "intern", "read", "--topic", "hr/x/salaries")
 	b.run(0, "password", "users", "set", "intern", "-")
 	id := decoded[backup](b.user, "backup").ID
-	b.ok("tenants", "delete", "hr", "--force", "--yes")
+	b.ok("tenants", "delete", "hr", "--recursive", "--yes")
 
 	testkit.WantLine(t, b.ok("restore", id, "--tenant", "hr"), `stays denied: deny read on the topic "hr/x/salaries"`)
 	b.ok("restore", id, "--namespace", "hr/x", "--as", "hr/copy")

@@ -66,7 +66,8 @@ func TestABackupRestoresEverythingOrAPart(t *testing.T) {
 
 	t.Log("a topic under another name")
 	source.fails(6, "Add --as, or delete what is in the way. --skip-existing", "restore", id, "--topic", "clicks")
-	source.shows("Restored 2 partitions with …\nnote: The Kafka group readers has its offsets in 2 partitions again.",
+	source.shows("Restored 2 partitions with …\nnote: New records … maxOffsetsPerTrigger …\n"+
+		"note: The Kafka group readers has its offsets in 2 partitions again.",
 		"restore", id, "--topic", "clicks", "--as", "copy")
 	if got := committed(t, kafka, "readers", "copy"); got != "0:4 1:7" {
 		t.Errorf("the offsets in the copy are %s", got)
@@ -88,7 +89,7 @@ func TestABackupRestoresEverythingOrAPart(t *testing.T) {
 	source.fails(6, "needs an empty cluster", "restore", id)
 	restored := startWithStore(t, objects)
 	restored.fails(3, "another cluster", "backup", "verify")
-	restored.shows("Restored 3 partitions with …", "restore", id)
+	restored.shows("Restored 3 partitions with …\nnote: New records …", "restore", id)
 	restored.fails(2, "only the cluster that has taken", "backup", "delete", id, "--yes")
 	if got := committed(t, restored.kafkaClient(), "readers", "clicks"); got != "0:4 1:7" {
 		t.Errorf("the restored offsets are %s", got)

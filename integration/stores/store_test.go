@@ -51,3 +51,21 @@ func TestWhatEveryStoreDoes(t *testing.T) {
 		}
 	}
 }
+
+func TestParametersOfAnAddressOnARealServer(t *testing.T) {
+	if *weed == "" {
+		t.Skip("it needs -weed")
+	}
+	ctx, s := t.Context(), newStore(t)
+	s.address.Encryption, s.address.StorageClass, s.address.Addressing = "AES256", "STANDARD_IA", "path"
+	objects := s.open(t)
+	testkit.AllSucceed(t, objects.Put(ctx, "ledgers/a", []byte("0123456789")))
+	body := testkit.Must[io.ReadCloser](t)(objects.Get(ctx, "ledgers/a", 2, 3))
+	defer body.Close()
+	if part := testkit.Must[[]byte](t)(io.ReadAll(body)); string(part) != "234" {
+		t.Errorf("a range of an encrypted object is %q", part)
+	}
+	if keeps, err := objectstore.KeepsVersions(ctx, objects); keeps || err != nil {
+		t.Errorf("a new bucket keeps versions: %t, %v", keeps, err)
+	}
+}

@@ -51,7 +51,8 @@ type slowStore struct {
 
 func (s *slowStore) work(ctx context.Context, objects int) error {
 	for ; objects > 0 && ctx.Err() == nil; objects-- {
-		if s.objects--; s.objects < 0 {
+		s.objects--
+		if s.objects < 0 {
 			<-ctx.Done()
 			break
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 // restore is one run of the command.
 type restore struct {
 	tenant, namespace, topic, as string
+	offsetGap                    string
 	request                      adminclient.BackupRequest
 }
 
@@ -29,28 +31,48 @@ func Restore(s *session.Session) *cobra.Command {
 	r := &restore{request: adminclient.BackupRequest{Kind: "restore"}}
 	cmd := s.AdminCommand("restore BACKUP", "Restore a backup into an empty cluster, or a part of it into a running one", r.run)
 	cmd.Long = "No message is copied: the brokers read them from the object store. No topic is overwritten.\n" +
-		"If a restore is cut short, the same command completes it."
+		"If a restore is cut short, the same command completes it.\n\n" +
+		"New records get Kafka offsets of 16 digits, so that a consumer which has read beyond the backup skips none of them.\n" +
+		"Spark with maxOffsetsPerTrigger never gets through that gap. With --offset-gap N, new records begin N after the backup's\n" +
+		"end. N must be at least the number of records and transaction markers that any partition has taken since the backup,\n" +
+		"or else such a consumer skips new records or loses its position."
 	cmd.Example = "  geminga restore 20260131-140000-250kxqa\n" +
 		"  geminga restore 20260131-140000-250kxqa --topic orders --as orders-restored\n" +
-		"  geminga restore 20260131-140000-250kxqa --namespace acme/shop --skip-existing"
+		"  geminga restore 20260131-140000-250kxqa --namespace acme/shop --skip-existing\n" +
+		"  geminga restore 20260131-140000-250kxqa --topic clicks --offset-gap 5000000"
 	f := cmd.Flags()
 	f.StringVar(&r.tenant, "tenant", "", "only this `TENANT`")
 	f.StringVarP(&r.topic, "topic", "t", "", "only this `TOPIC`")
 	f.StringVar(&r.as, "as", "", "another `NAME` for the tenant, the namespace or the topic")
 	f.BoolVar(&r.request.SkipExisting, "skip-existing", false, "leave the topics that exist, and restore the others")
 	f.BoolVar(&r.request.WithReplication, "with-replication", false, "keep geo-replication on, and send what had not been sent")
+	f.StringVar(&r.offsetGap, "offset-gap", "", "new records begin `N` offsets after the backup's end; 0: no gap (default: a very large gap)")
 	f.StringVar(&r.request.Store, "store", "", "the `NAME` of an object store of the brokers (default: backupStore)")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		// An unset variable of a script must not turn the restore of a part into that of everything.
-		for _, name := range []string{"tenant", "namespace", "topic", "as"} {
+		for _, name := range []string{"tenant", "namespace", "topic", "as", "offset-gap"} {
 			if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
 				return session.Invalidf("--%s is empty", name)
 			}
 		}
 		r.namespace = s.Flags().Given.Namespace
-		return nil
+		return r.setOffsetGap()
 	}
 	return cmd
+}
+
+// setOffsetGap reads a decimal number. A flag of the type int would take 0100 for 64.
+func (r *restore) setOffsetGap() error {
+	r.request.OffsetGap = nil
+	if r.offsetGap == "" {
+		return nil
+	}
+	gap, err := strconv.ParseInt(r.offsetGap, 10, 64)
+	if err != nil {
+		return session.Invalidf("--offset-gap takes a number of records, not %q", r.offsetGap)
+	}
+	r.request.OffsetGap = &gap
+	return nil
 }
 
 // setScope takes --namespace for the scope, unless it only says where a --topic is.

@@ -83,7 +83,7 @@ func (m *ManagedLedger) OwesGap() bool { return m.list.info.ResumeAt != 0 }
 // AddGap stores the gap that follows the end of a restored log. done is as in UseOffsets.
 func (m *ManagedLedger) AddGap(end int64, done func()) {
 	m.assertCurrent()
-	m.list.change(func(info *ledgerlist.Info) { info.Gaps, info.ResumeAt = info.Gaps.Resume(end, info.ResumeAt), 0 }, done)
+	m.list.change(func(info *ledgerlist.Info) { info.AddGap(end) }, done)
 }
 
 // ConfirmOwner stores the list, which fails if the log has a later owner. done is as in UseOffsets.
@@ -126,10 +126,10 @@ func (m *ManagedLedger) EndNumbering(n Numbers, done func()) {
 	m.assertCurrent()
 	s := m.shared.Snapshot()
 	m.list.change(func(info *ledgerlist.Info) {
-		info.NextIndex = uint64(n.End)
 		if after := info.AfterGaps(); after > 0 && n.Start >= after { // else the count is from before the backup
-			info.Gaps, info.ResumeAt = offsetgap.List{{To: n.Start}}, 0
+			info.SetGaps(offsetgap.List{{To: n.Start}})
 		}
+		info.NextIndex = uint64(n.End) // only now, since AfterGaps reads it
 		info.Offsets = ledgerlist.Offsets{
 			FirstLedger: s.Open().Ref.ID, InUse: true, Numbered: true, Earlier: n.Earlier,
 			Checkpoint: ledgerlist.Checkpoint{At: s.Last(), LatestTime: n.LatestTime},

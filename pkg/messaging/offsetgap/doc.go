@@ -7,5 +7,7 @@
 // time of the restore in microseconds. No earlier history of the partition has come so far, whichever backup it began with, unless
 // it has taken more than a million records a second since a restore of its own.
 //
+// An operator who knows how far the lost history went can choose a smaller gap: see Choice.
+//
 // All offsets from From to To are the same place in the log. Whoever subtracts offsets, or adds to one, asks a List.
 package offsetgap

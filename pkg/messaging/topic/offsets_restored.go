@@ -19,7 +19,7 @@ func (t *Topic) resumeOffsets(done func(error)) {
 	t.closing.whileOpening = done
 	m.AddGap(int64(numbers.next), func() {
 		t.closing.whileOpening = nil
-		numbers.next = uint64(m.Gaps().End())
+		numbers.next = max(numbers.next, uint64(m.Gaps().End()))
 		done(nil)
 	})
 }

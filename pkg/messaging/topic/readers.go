@@ -74,7 +74,9 @@ func (t *Topic) isReadByOffset() bool {
 // mayHaveGivenOffsets is true of a restored topic too, to which Kafka's clients may have come after the backup. A cluster that
 // serves none of them deletes such a topic like any other.
 func (t *Topic) mayHaveGivenOffsets() bool {
-	return t.managed.OffsetsInUse() || t.managed.AfterGaps() > 0 && (t.opts.Offsets || t.hasOffsets())
+	r := t.managed.Restored()
+	restored := t.managed.AfterGaps() > 0 || r != nil && r.OffsetGap != nil // which may be 0
+	return t.managed.OffsetsInUse() || restored && (t.opts.Offsets || t.hasOffsets())
 }
 
 // longestBacklog finds the durable subscription or the group whose backlog begins first. That backlog is both the largest and the

@@ -61,6 +61,7 @@ type BackupRequest struct {
 	As               string `json:"as,omitempty"`
 	SkipExisting     bool   `json:"skipExisting,omitempty"`
 	WithReplication  bool   `json:"withReplication,omitempty"`
+	OffsetGap        *int64 `json:"offsetGap,omitempty"`
 }
 
 // BackupJob is a request that a broker works on, or has worked on.

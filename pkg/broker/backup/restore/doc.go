@@ -2,7 +2,7 @@
 // order. It is pure. No message is copied, since the restored lists of ledgers name the backup's objects.
 //
 //	Scope    what is restored, and under which name                      scope.go
-//	Plan     tenants, namespaces, topics, and last the coordinators      plan.go, topics.go, schemas.go
+//	Plan     tenants, namespaces, topics, and last the coordinators      plan.go, topics.go, schemas.go, gaps.go
 //	records  what changes in policies on the way into another cluster    policies.go
 //	rights   the grants that come back, and the denials that come first  grants.go, acls.go, regions.go
 //

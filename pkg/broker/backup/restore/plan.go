@@ -66,6 +66,7 @@ type planner struct {
 	replicated bool
 	states     map[naming.TopicName]state // of the cluster's topics
 	rights     rights
+	largeGaps  map[string]bool // the topics to name in the note about offsets
 
 	shareConfigs map[string]string // the keys of the configs of restored share groups, by group
 }
@@ -83,7 +84,7 @@ func New(in *Input) (*Plan, error) {
 	p := &planner{Input: in, scope: s, keys: slices.Sorted(maps.Keys(in.Manifest.Records)), namespaces: map[string]bool{}}
 	p.Topics = map[[16]byte]naming.TopicName{}
 	p.shareConfigs = map[string]string{}
-	p.states, p.rights = p.statesOfTopics(), newRights()
+	p.states, p.rights, p.largeGaps = p.statesOfTopics(), newRights(), map[string]bool{}
 	topics, err := p.topicsInScope()
 	if err != nil {
 		return nil, err
@@ -98,7 +99,7 @@ func New(in *Input) (*Plan, error) {
 	}
 	for _, step := range []func([]*wholeTopic) error{
 		p.checkEmpty, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addPackages, p.addTopics,
-		p.addLogs, p.addAccess,
+		p.addLogs, p.checkEarlierGaps, p.addAccess,
 	} {
 		if err := step(topics); err != nil {
 			return nil, err
@@ -120,6 +121,7 @@ func (p *planner) addNotes() {
 		p.Notes = append(p.Notes, "These were restored from this backup before, and were left as they are now: "+some(p.before)+".")
 	}
 	p.noteGrants()
+	p.noteGaps()
 	if p.replicated {
 		p.Notes = append(p.Notes, "Geo-replication was on in the backup, and is off here. What had not been sent is not sent.")
 	}

@@ -179,14 +179,20 @@ func restoreAtRandom(t *testing.T, h *history) {
 	}
 	stored := slices.DeleteFunc(allTopics(), func(name string) bool { return !atBackup.has[name] })
 	only := strings.Split(h.pick(stored...), "/")
-	r := restore.Request{Only: strings.Join(only[:depth], "/"), As: h.pick("", h.name(depth)), SkipExisting: depth > 0}
-	h.try(c, "delete", h.pick(h.name(1+h.IntN(3)), strings.Join(only[:1+h.IntN(3)], "/")))
+	r := restore.Request{Only: strings.Join(only[:depth], "/"), As: h.pick("", h.name(depth), h.name(depth)), SkipExisting: depth > 0}
+	if r.As == "" || h.IntN(3) == 0 {
+		h.try(c, "delete", h.pick(h.name(1+h.IntN(3)), strings.Join(only[:1+h.IntN(3)], "/")))
+	}
 	h.try(c, "delete", cmp.Or(r.As, h.name(1)))
 	for range h.IntN(3) {
 		h.create(c, 1+h.IntN(3))
 	}
 	for range h.IntN(15) {
 		h.changePermissions(c)
+	}
+	for _, role := range roles { // what is restored loses permissions
+		h.try(c, h.pick("admins "+only[0], "grant "+strings.Join(only[:2+h.IntN(2)], "/")+" "+role,
+			"deny "+role+" all topic "+strings.Join(only, "/"), "mode "+h.name(2)+" None"))
 	}
 	for _, name := range allTopics() {
 		if depth == 0 {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -29,6 +30,9 @@ type Request struct {
 	SkipExisting bool `json:"skipExisting,omitempty"`
 	// WithReplication keeps the policies and the backlogs of geo-replication, so that other clusters get messages at once.
 	WithReplication bool `json:"withReplication,omitempty"`
+	// OffsetGap is the most offsets that any partition can have given out after the backup. New records begin so far after the
+	// backup's end. If it is nil, they begin at the clock; see package offsetgap.
+	OffsetGap *int64 `json:"offsetGap,omitempty"`
 }
 
 // path is a tenant, its namespace and a topic in that, as far as they are given, as keys have them but not escaped.
@@ -65,6 +69,8 @@ func (r *Request) scope() (scope, error) {
 		return scope{}, fmt.Errorf("%w: a tenant becomes a tenant, a namespace a namespace, and a topic a topic", ErrBadScope)
 	case r.WithReplication && !slices.Equal(from, to):
 		return scope{}, fmt.Errorf("%w: what gets another name cannot keep its replication", ErrBadScope)
+	case r.OffsetGap != nil && (*r.OffsetGap < 0 || *r.OffsetGap > offsetgap.MaxChoice):
+		return scope{}, fmt.Errorf("%w: the gap in offsets must be between 0 and %d", ErrBadScope, int64(offsetgap.MaxChoice))
 	case r.SkipExisting && len(from) == 0:
 		return scope{}, fmt.Errorf("%w: a whole cluster cannot be restored beside topics that exist", ErrBadScope)
 	}

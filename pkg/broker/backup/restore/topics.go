@@ -12,7 +12,6 @@ import (
 	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
 )
@@ -232,7 +231,7 @@ func (p *planner) addUnusedPartitions(t *wholeTopic, partitions int) error {
 func (p *planner) partitionOps(key string, list *ledgerlist.Info, renamed bool) ([]metadata.Operation, error) {
 	list.Restored = cmp.Or(list.Restored, &ledgerlist.Restored{})
 	list.Restored.Renamed = renamed
-	list.LeaveGap(offsetgap.ResumeAt(p.Now))
+	p.leaveGap(key, list)
 	return p.listOps(key, list)
 }
 

@@ -68,6 +68,8 @@ type Restored struct {
 	Outcomes Outcomes  `json:"outcomes,omitzero"`
 	// Renamed says that the topic had another name in the backup.
 	Renamed bool `json:"renamed,omitempty"`
+	// OffsetGap is the size of the gap that the restore has asked for, if it has.
+	OffsetGap *int64 `json:"offsetGap,omitempty"`
 	// Opened says that an owner has read the last restored entries, and has stored what it has learned from them.
 	Opened bool `json:"opened,omitempty"`
 }

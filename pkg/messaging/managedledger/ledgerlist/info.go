@@ -59,6 +59,8 @@ type Info struct {
 	// where it begins and has added it.
 	Gaps     offsetgap.List `json:"gaps,omitempty"`
 	ResumeAt int64          `json:"resumeAt,omitempty"`
+	// ChosenGap takes the place of ResumeAt while that is set. Builds that do not know it drop it, and leave the larger gap.
+	ChosenGap *offsetgap.Choice `json:"chosenGap,omitempty"`
 	// Format is empty for a list that every build may use. Builds without this field match its name to Epoch, as JSON names are
 	// compared without case, and so refuse the list: a text is no number.
 	Format string `json:"EPOCH,omitempty"`

@@ -1,9 +1,12 @@
 package ledgerlist
 
 import (
+	"cmp"
 	"encoding/json"
+	"math"
 	"time"
 
+	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -60,10 +63,46 @@ func (i *Info) OffsetsInUse() bool { return i.Format == FormatOffsets || i.Offse
 func (i *Info) LeaveGap(resumeAt int64) {
 	i.Offsets.InUse = i.OffsetsInUse()
 	i.Format, i.ResumeAt = max(i.Format, FormatGaps), max(i.ResumeAt, resumeAt)
+	i.ChosenGap = nil
 }
 
-// AfterGaps returns the offset after all that restores have left out, or 0.
-func (i *Info) AfterGaps() int64 { return max(i.Gaps.End(), i.ResumeAt) }
+// LeaveChosenGap makes the next owner leave out so many offsets, besides those that the list still owes from an earlier restore.
+// An owner of an older build goes on at resumeAt.
+func (i *Info) LeaveChosenGap(resumeAt, size int64) {
+	choice := offsetgap.Choice{After: i.ResumeAt}
+	if i.ChosenGap != nil {
+		choice = *i.ChosenGap
+	}
+	choice.Size += size
+	i.LeaveGap(resumeAt)
+	i.ChosenGap = &choice
+}
+
+// AddGap adds the gap that the list owes, after the offset at which its log ends.
+func (i *Info) AddGap(end int64) {
+	if i.ChosenGap != nil {
+		i.SetGaps(i.Gaps.ResumeWith(end, i.ChosenGap))
+	} else {
+		i.SetGaps(i.Gaps.Resume(end, i.ResumeAt))
+	}
+}
+
+// SetGaps replaces the gaps, also one that is owed.
+func (i *Info) SetGaps(gaps offsetgap.List) { i.Gaps, i.ResumeAt, i.ChosenGap = gaps, 0, nil }
+
+// AfterGaps returns the offset after all that restores have left out, or 0. While a chosen gap is owed, that is exact only for a
+// log whose entries carry no offsets.
+func (i *Info) AfterGaps() int64 {
+	if i.ChosenGap != nil {
+		return i.ChosenGap.End(max(i.Gaps.End(), int64(i.NextIndex)))
+	}
+	return max(i.Gaps.End(), i.ResumeAt)
+}
+
+// LacksOffsets reports that the log has entries which are still to be given offsets. All its ledgers must be closed.
+func (i *Info) LacksOffsets() bool {
+	return !i.OffsetsInUse() && i.HasEntriesBefore(cmp.Or(i.Offsets.FirstLedger, math.MaxInt64))
+}
 
 const maxCompactionMarks = 64
 
