@@ -42,8 +42,10 @@ var (
 	ErrOlderBroker = errors.New("a broker runs an older build, which would not apply this: finish the upgrade first")
 )
 
-// DefaultHome is the default of Options.Home.
-var DefaultHome = naming.NamespaceName{Tenant: "public", Namespace: "default"}
+// DefaultHome returns the default of Options.Home.
+func DefaultHome() naming.NamespaceName {
+	return naming.NamespaceName{Tenant: "public", Namespace: "default"}
+}
 
 // Options are the settings of a Store.
 type Options struct {
@@ -79,7 +81,7 @@ type Store struct {
 
 // New returns a store that is empty until Follow has delivered the records.
 func New(o Options, meta *metastore.Store, log *slog.Logger) *Store {
-	o.Home = cmp.Or(o.Home, DefaultHome)
+	o.Home = cmp.Or(o.Home, DefaultHome())
 	s := &Store{opts: o, log: log, meta: meta, decoySecret: []byte(rand.Text()), changing: make(chan struct{}, 1)}
 	s.quotas = map[string]quota.Entity{}
 	s.mu.acls = acl.NewSet(o.Home)

@@ -34,8 +34,14 @@ const (
 	sseKMS = "aws:kms"
 )
 
-var addressings = map[string]minio.BucketLookupType{
-	"": minio.BucketLookupAuto, "virtual": minio.BucketLookupDNS, "path": minio.BucketLookupPath,
+func (a Address) bucketLookup() minio.BucketLookupType {
+	switch a.Addressing {
+	case "virtual":
+		return minio.BucketLookupDNS
+	case "path":
+		return minio.BucketLookupPath
+	}
+	return minio.BucketLookupAuto
 }
 
 const addressForms = "s3://bucket/prefix?endpoint=https://host:port&region=name or file:///directory"
@@ -81,11 +87,10 @@ var (
 // Check refuses an endpoint that is no server's URL, and parameters that cannot work.
 func (a Address) Check() error {
 	_, _, err := a.host()
-	_, knownAddressing := addressings[a.Addressing]
 	switch {
 	case err != nil:
 		return err
-	case !knownAddressing:
+	case a.Addressing != "" && a.bucketLookup() == minio.BucketLookupAuto:
 		return errors.New("addressing must be virtual or path")
 	case a.Addressing == "virtual" && net.ParseIP(a.hostname()) != nil:
 		return errors.New("addressing=virtual needs an endpoint with a host name, not an IP address")

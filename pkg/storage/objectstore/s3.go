@@ -51,7 +51,7 @@ func openS3(a Address, c Credentials, network http.RoundTripper) (Store, error) 
 	b := &bucket{address: a, host: host, keys: &keyring{sources: c.sources(a.Profile), client: &http.Client{Transport: network}}}
 	b.options = minio.Options{
 		Creds: credentials.New(b.keys), Secure: secure, MaxRetries: s3Tries, Transport: transport{network},
-		BucketLookup: addressings[a.Addressing],
+		BucketLookup: a.bucketLookup(),
 	}
 	if a.Prefix != "" {
 		b.prefix = a.Prefix + "/"

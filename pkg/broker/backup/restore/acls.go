@@ -46,7 +46,7 @@ func (p *planner) storedACLs() (backup, cluster storedACLs) {
 	return backup, cluster
 }
 
-func (p *planner) home() naming.NamespaceName { return cmp.Or(p.Home, access.DefaultHome) }
+func (p *planner) home() naming.NamespaceName { return cmp.Or(p.Home, access.DefaultHome()) }
 
 // addAccess is the last step, since it depends on what the others restore. Its transactions come first, so that a restore which
 // is cut short has left no grant and no message without the denials for it.
@@ -116,9 +116,11 @@ func (p *planner) allAccess(backup storedACLs) (denials, others []metadata.Opera
 			denials, brought = append(denials, op), append(brought, b)
 		case slices.Contains(backup.unreadable, key):
 			denials = append(denials, op)
-		case p.isSource() && strings.HasPrefix(key, access.UsersPrefix):
+		case !p.isSource():
+			others = append(others, op)
+		case strings.HasPrefix(key, access.UsersPrefix):
 			p.withhold("the user " + string(fieldsOf(op.Value)["name"]))
-		case p.isSource() && b.Permission == acl.Allow && !p.wentWithTenant(b):
+		case b.Permission == acl.Allow && !p.wentWithTenant(b):
 			p.withhold("the ACL " + b.String())
 		default:
 			others = append(others, op)
