@@ -13,6 +13,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -230,6 +231,9 @@ func sameSums(t *testing.T, dir string, before map[string]string) {
 	}
 }
 
+// metadataBytes depend on whether the file system tells when the directory was created.
+var metadataBytes = regexp.MustCompile(`(metadata +(?:\d+ +){4}|"kind":"metadata".*"bytes":)\d+`)
+
 // The outputs on a directory that a real bookie made, which stays as it is, byte for byte.
 func TestOfflineGolden(t *testing.T) {
 	dir := filled(t)
@@ -239,7 +243,7 @@ func TestOfflineGolden(t *testing.T) {
 		if code != 0 || notes != "" {
 			out += fmt.Sprintf("notes: %sexit code %d\n", notes, code)
 		}
-		return out
+		return metadataBytes.ReplaceAllString(out, "${1}nnn")
 	})
 	sameSums(t, dir, before)
 }

@@ -24,6 +24,9 @@ func (s *server) report(details bool) *selfreport.Daemon {
 		CreatesTopics:      !rules.DisableAutoTopicCreation, CreatesNamespaces: !rules.DisableAutoNamespaceCreation,
 		PlainPorts: s.plainPorts(), Advertised: s.advertised(),
 	}
+	if s.broker.Stores != nil {
+		d.Stores = s.broker.Stores.Names()
+	}
 	d.FailingStores = map[string]string{}
 	for name, err := range s.broker.Stores.Failing(s.broker.Lifecycle.Context, true) {
 		d.FailingStores[name] = fmt.Sprintf("%.500s", err)

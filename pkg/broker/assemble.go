@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 
+	"geminga/pkg/broker/access"
 	"geminga/pkg/broker/backup"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
@@ -109,7 +111,7 @@ func (s *Server) assembleStores() (err error) {
 	s.Bookies = s.gate.Guard(o.Bookies, s.Metadata.Async)
 	s.Backups, err = backup.New(o.Backup, backup.Env{
 		Stores: s.Stores, Metadata: s.Metadata, Gate: &s.gate, Bookies: o.Bookies, LastEntry: o.LastEntry, ClusterName: o.ClusterName,
-		Logger: s.log, MeterProvider: o.MeterProvider, IsLeader: isLeader,
+		Logger: s.log, MeterProvider: o.MeterProvider, IsLeader: isLeader, KafkaNamespace: cmp.Or(o.Access.Home, access.DefaultHome()),
 		Unload: func(ctx context.Context, name naming.TopicName) {
 			_ = s.Topics.Admin.Unload(ctx, name) // an owner that keeps the old list fails when it next stores it
 		},

@@ -36,6 +36,7 @@ func TestStoreSettingsArrive(t *testing.T) {
 		managedLedgerOffloadMaxThreads=5
 		managedLedgerOffloadThresholdInSeconds=60
 		managedLedgerOffloadDeletionLagMs=-5
+		objectStoreVerifyMBPerSecond=3
 		backupStore=far
 		backupIntervalSeconds=600
 		backupRetentionHours=2`)
@@ -66,7 +67,7 @@ func TestStoreSettingsArrive(t *testing.T) {
 	if rules.AfterBytes != offload.Never || rules.AfterAge != time.Minute || rules.Lag != offload.Never {
 		t.Errorf("offloading follows %+v", rules)
 	}
-	if b := o.Backup; b.Store != "far" || b.Interval != 10*time.Minute || b.Retention != 2*time.Hour {
+	if b := o.Backup; b.Store != "far" || b.Interval != 10*time.Minute || b.Retention != 2*time.Hour || b.VerifyRate != 3<<20 {
 		t.Errorf("backups follow %+v", b)
 	}
 	if o.Tiering.CacheBytes != 32<<20 {

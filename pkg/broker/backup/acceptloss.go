@@ -22,7 +22,8 @@ const reopenKey = metadata.BackupPrefix + "reopen"
 // It changes the lists itself, since a topic may be unable to open without the ledger. An owner that has the old list cannot store
 // it over the new one, and is told to open the topic again.
 func (s *Service) acceptLoss(ctx context.Context, r *Request, p *progress, result *Result) error {
-	checked, _ := s.check(ctx, false, p) // what it could not read is not certain to be lost
+	named := func(n *need) bool { return slices.Contains(r.Series, n.ledger.Copy.Series) }
+	checked, _ := s.check(ctx, named, p) // what it could not read is not certain to be lost
 	inv, err := s.readLists(ctx)
 	if err != nil {
 		return err
@@ -33,7 +34,7 @@ func (s *Service) acceptLoss(ctx context.Context, r *Request, p *progress, resul
 		at := seriesOf(&n.ledger)
 		lost := checked.certain[at]
 		switch {
-		case !slices.Contains(r.Series, at.Name) || checked.whole[at]:
+		case !named(n) || checked.whole[at]:
 		case lost == nil:
 			uncertain = append(uncertain, manifest.NameOf(n.users[0].list))
 		default:
@@ -48,7 +49,7 @@ func (s *Service) acceptLoss(ctx context.Context, r *Request, p *progress, resul
 	if err := s.reopen(ctx, topics); err != nil {
 		return err
 	}
-	_, _ = s.check(ctx, false, p) // it ends the records; if it fails, the next one does
+	_, _ = s.check(ctx, none, p) // it ends the records; if it fails, the next one does
 	if len(uncertain) > 0 {
 		return fmt.Errorf("nothing was dropped from %s, because not every store that may have a copy has answered. "+
 			"If a store is lost for good, first run: geminga stores move STORE NEW --lost", strings.Join(slices.Compact(uncertain), ", "))

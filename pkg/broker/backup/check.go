@@ -190,8 +190,8 @@ func (c *checker) forget(ctx context.Context, key string) error {
 }
 
 // check looks for every series that the cluster needs in the listings of its stores. It reads those that are incomplete there, are
-// suspected, or are recorded as damaged; with everything, it reads them all.
-func (s *Service) check(ctx context.Context, everything bool, p *progress) (*Checked, error) {
+// suspected or are recorded as damaged, and those for which also is true.
+func (s *Service) check(ctx context.Context, also func(*need) bool, p *progress) (*Checked, error) {
 	p.begin(step{text: "listing the objects"})
 	suspects := s.takeSuspects()
 	inv, err := s.readInventory(ctx)
@@ -206,19 +206,29 @@ func (s *Service) check(ctx context.Context, everything bool, p *progress) (*Che
 	for _, n := range inv.needs.sorted() {
 		byStore[n.ledger.Copy.Store] = append(byStore[n.ledger.Copy.Store], n)
 	}
-	suspect := func(n *need) bool { return everything || suspects[seriesOf(&n.ledger)] }
+	suspect := func(n *need) bool { return also(n) || suspects[seriesOf(&n.ledger)] }
 	for _, name := range slices.Sorted(maps.Keys(byStore)) {
 		if err := c.checkStore(ctx, name, byStore[name], p, suspect); err != nil {
 			c.fail(fmt.Errorf("the store %q: %w", name, err))
 		}
 	}
 	seconds := slices.DeleteFunc(s.secondCopiesOf(inv), func(n *need) bool { return !suspect(n) })
-	if err := s.writeSecondCopies(ctx, inv.state, seconds, distrust, p); err != nil {
+	if err := s.writeSecondCopies(ctx, inv.state, seconds, none, p); err != nil {
 		c.fail(err)
 	}
 	c.forgetUnneeded(ctx, inv)
 	err = errors.Join(inv.unread, c.err())
 	return &c.Checked, errors.Join(err, s.editStatus(ctx, func(st *Status) { st.Checked, st.CheckError = time.Now(), textOf(err) }))
+}
+
+func none(*need) bool { return false }
+
+func isAmong(losses []manifest.Loss) func(*need) bool {
+	series := map[string]bool{}
+	for _, loss := range losses {
+		series[loss.Series] = true
+	}
+	return func(n *need) bool { return series[n.ledger.Copy.Series] }
 }
 
 func (c *checker) checkStore(ctx context.Context, name string, all []*need, p *progress, suspect func(*need) bool) error {

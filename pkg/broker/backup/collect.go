@@ -238,11 +238,6 @@ func (c *collector) mark(ledgers ...ledgerlist.Ledger) {
 	}
 }
 
-// isOwn reports that this history has taken a backup.
-func (c *collector) isOwn(b *manifest.Summary) bool {
-	return b.Cluster == c.place.Cluster && b.TakenBy == "" && !c.taken.isOther(b)
-}
-
 func (c *collector) isNamed(b *manifest.Summary) bool {
 	return b.ID == c.request.Backup && c.place.Name == c.request.Store
 }
@@ -285,7 +280,7 @@ func (c *collector) alwaysKept(all []*manifest.Summary) []*manifest.Summary {
 	var newest, own, complete *manifest.Summary
 	for _, b := range all {
 		newest = b
-		if c.isOwn(b) {
+		if c.taken.isOwn(b, c.place) {
 			own = b
 		}
 		if b.MissingLedgers == 0 {
@@ -315,7 +310,7 @@ func (c *collector) deleteBackups(ctx context.Context) error {
 func (c *collector) updateLast(ctx context.Context) error {
 	var newest *manifest.Summary
 	for i := range c.owned.Backups {
-		if b := &c.owned.Backups[i]; c.seen[b.ID] && c.isOwn(b) {
+		if b := &c.owned.Backups[i]; c.seen[b.ID] && c.taken.isOwn(b, c.place) {
 			newest = b
 		}
 	}

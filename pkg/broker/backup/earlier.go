@@ -53,6 +53,11 @@ func (h history) isOther(b *manifest.Summary) bool {
 	return b.Version > 1 && b.TakenBy == "" && !h[b.ID]
 }
 
+// isOwn reports that this history has taken a backup.
+func (h history) isOwn(b *manifest.Summary, p *tiering.Place) bool {
+	return b.Cluster == p.Cluster && b.TakenBy == "" && !h.isOther(b)
+}
+
 // earlier is what this history has put into a store for its backups.
 type earlier struct {
 	cluster string

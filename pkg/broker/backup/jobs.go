@@ -284,7 +284,7 @@ func (s *Service) do(ctx context.Context, r *Request, p *progress, result *Resul
 			}
 		}
 	case r.Kind == Prune && len(s.knownLosses()) > 0:
-		_, _ = s.check(ctx, false, p) // what was damaged may be gone now; if this fails, the next check finds that
+		_, _ = s.check(ctx, none, p) // what was damaged may be gone now; if this fails, the next check finds that
 	}
 	return err
 }
@@ -310,7 +310,7 @@ func (s *Service) doWithLease(ctx context.Context, l *lease, r *Request, p *prog
 }
 
 func (s *Service) repair(ctx context.Context, r *Request, p *progress, result *Result) (err error) {
-	result.Checked, err = s.check(ctx, r.All, p)
+	result.Checked, err = s.check(ctx, func(*need) bool { return r.All }, p)
 	result.Missing = result.Checked.missing()
 	if err = errors.Join(err, s.duplicate(ctx, p)); err != nil {
 		return err

@@ -57,7 +57,7 @@ func (s *Service) move(ctx context.Context, r *Request, p *progress, result *Res
 		return err
 	}
 	if len(result.Missing) > 0 {
-		_, _ = s.check(ctx, false, p) // it records the losses; if it fails, the next one does
+		_, _ = s.check(ctx, isAmong(result.Missing), p) // it records the losses; if it fails, the next one does
 	}
 	s.env.Logger.Info("object store moved", "from", r.From, "to", r.To, "bytes", result.Moved.Bytes, "missing", len(result.Missing))
 	return incomplete("the move", result.Missing)
@@ -130,10 +130,8 @@ func (m *mover) copyLists(ctx context.Context) error {
 			all = append(all, n.movedTo(m.transfers.place.Home()))
 		}
 	}
-	return m.transfers.copyAll(ctx, "copying the messages", all, distrust)
+	return m.transfers.copyAll(ctx, "copying the messages", all, none)
 }
-
-func distrust(*need) bool { return false }
 
 // copyBackups copies the objects of all backups before it writes the first manifest, so that a backup in the new store is whole.
 func (m *mover) copyBackups(ctx context.Context) error {
@@ -163,7 +161,7 @@ func (m *mover) copyBackups(ctx context.Context) error {
 	for _, n := range old.sorted() {
 		all = append(all, n.movedTo(m.transfers.place.Home()))
 	}
-	if err := m.transfers.copyAll(ctx, "copying the backups", all, distrust); err != nil {
+	if err := m.transfers.copyAll(ctx, "copying the backups", all, none); err != nil {
 		return err
 	}
 	if err := m.checkComplete(ctx); err != nil {

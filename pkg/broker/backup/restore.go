@@ -32,13 +32,18 @@ func (s *Service) plan(ctx context.Context, r *Request, b *opened) (*restore.Pla
 	if err != nil {
 		return nil, err
 	}
+	taken, err := s.readHistory(ctx)
+	if err != nil {
+		return nil, err
+	}
 	now, err := cut.ReadMetadata(ctx, s.env.Metadata)
 	if err != nil {
 		return nil, err
 	}
 	return restore.New(&restore.Input{
 		Request: r.Request, Backup: b.summary, Manifest: b.manifest, Store: b.place.Name, Cluster: now,
-		OwnBackup: b.summary.Cluster == b.place.Cluster, LastLedgers: lastLedgers, ClusterName: s.env.ClusterName, Now: time.Now(),
+		OwnBackup: taken.isOwn(b.summary, b.place), LastLedgers: lastLedgers, ClusterName: s.env.ClusterName,
+		Home: s.env.KafkaNamespace, Now: time.Now(),
 	})
 }
 
@@ -75,7 +80,7 @@ func (s *Service) restore(ctx context.Context, l *lease, r *Request, p *progress
 	notes := slices.Concat(b.summary.Warnings, plan.Notes, s.afterRestore(ctx, b, len(plan.Ledgers) > 0))
 	result.Backup, result.Restored, result.Missing = b.summary, &Restored{len(plan.Partitions), plan.Bytes, notes}, missing
 	if len(missing) > 0 {
-		_, _ = s.check(ctx, false, p) // it records the losses; if it fails, the next one does
+		_, _ = s.check(ctx, isAmong(missing), p) // it records the losses; if it fails, the next one does
 	}
 	return incomplete("the restore", missing)
 }
@@ -118,7 +123,6 @@ func (s *Service) findMissing(ctx context.Context, b *opened, plan *restore.Plan
 		at := seriesOf(&plan.Ledgers[i])
 		if _, damaged := recorded[damagedKey(at)]; damaged || wasMissing[at.Series] || listing.Check(&plan.Ledgers[i]) != nil {
 			doubtful[at] = all[at]
-			s.Suspect(plan.Ledgers[i])
 		}
 	}
 	missing, err := s.repairAll(ctx, b, doubtful.sorted(), p)

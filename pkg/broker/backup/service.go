@@ -51,6 +51,8 @@ type Env struct {
 	Bookies     sharedlog.Bookies
 	LastEntry   func(ledger.Ref, func(ledger.EntryID, error))
 	ClusterName string
+	// KafkaNamespace is that of the topics which ACLs name without one.
+	KafkaNamespace naming.NamespaceName
 	// IsLeader reports that this broker runs the schedule. Two that think so do no harm.
 	IsLeader func() bool
 	// Locate gives a topic's bundle an owner, whose sweeper then applies the topic's policies.

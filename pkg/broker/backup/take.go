@@ -61,6 +61,7 @@ func (s *Service) takeKeepingLedgers(ctx context.Context, l *lease, storeName st
 			return nil, err
 		}
 	}
+	m.KafkaNamespace = s.env.KafkaNamespace.String()
 	summary.ID, summary.NewBytes = manifest.NewID(summary.Time), c.uploaded.Load()
 	missing := (&Checked{losses: c.missing}).missing()
 	summary.MissingLedgers, summary.Missing = len(missing), missing[:min(len(missing), maxReported)]

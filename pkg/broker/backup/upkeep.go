@@ -31,7 +31,7 @@ func (s *Service) keepChecking() {
 			}
 			led = true
 		}
-		_, err := s.check(s.life, false, &progress{})
+		_, err := s.check(s.life, none, &progress{})
 		s.warn("the check of the object stores has failed, and will be tried again", err)
 		jobs.Receive(s.life, time.After(checkPause)) // readers report the same damage again and again
 	}

@@ -65,8 +65,8 @@ func (p *Place) putToken(ctx context.Context, token string) error {
 func (p *Place) findToken(ctx context.Context, token string) error {
 	_, err := objectstore.ReadAll(ctx, p, p.tokenKey(token))
 	if errors.Is(err, objectstore.ErrNotFound) {
-		return fmt.Errorf("%w: the store %q lacks %s. All brokers must reach the same place under that name. If its objects are "+
-			"lost, name a new store and run: geminga stores move %[2]s NEW --lost", ErrOtherStore, p.Name, p.tokenKey(token))
+		return fmt.Errorf("%w: the store %q lacks %s. All brokers must reach the same place under that name. To change its "+
+			"address, or to replace a store that is lost, add a new store and use geminga stores move", ErrOtherStore, p.Name, p.tokenKey(token))
 	}
 	return err
 }

@@ -117,7 +117,7 @@ func (s *Stores) Probe(ctx context.Context, name string) error {
 		_, err := s.Named(name)
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	ctx, cancel := context.WithTimeoutCause(ctx, probeTime, noAnswer(probeTime))
 	defer cancel()
 	st, err := s.State(ctx)
 	if err != nil {
@@ -152,6 +152,12 @@ func (s *Stores) Failing(ctx context.Context, fresh bool) map[string]error {
 		jobs.All(len(names), func(i int) { _ = s.Probe(ctx, names[i]) })
 	}
 	failing := map[string]error{}
+	for from := range s.KnownState().Moves {
+		to := s.KnownState().Current(from)
+		if _, err := s.Named(to); err != nil {
+			failing[to] = err
+		}
+	}
 	for _, name := range names {
 		probed, _ := s.probes.Load(name)
 		if err, failed := probed.(error); failed {

@@ -114,13 +114,13 @@ func (r *restore) run(ctx context.Context, c session.Call) error {
 		return err
 	}
 	done, err := runJob(ctx, c, r.request)
-	if err != nil {
+	if err != nil && !isIncomplete(err) {
 		return err
 	}
-	var notes []string
 	if r.request.Only != "" {
-		notes, err = r.commitOffsets(ctx, c)
+		notes, failure := r.commitOffsets(ctx, c)
 		done.Restored.Notes = append(done.Restored.Notes, notes...)
+		err = cmp.Or(failure, err)
 	}
 	shown := c.Show(done, func() {
 		c.Out.Line("Restored %s with %s, as of %s.", units.Plural(done.Restored.Partitions, "partition"),
@@ -128,6 +128,7 @@ func (r *restore) run(ctx context.Context, c session.Call) error {
 		for _, note := range done.Restored.Notes {
 			c.Out.Line("note: %s", terminal.Escape(note, ""))
 		}
+		printLosses(c, done.Missing, done.MissingLedgers)
 	})
 	return cmp.Or(err, shown)
 }

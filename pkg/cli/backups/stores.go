@@ -215,6 +215,9 @@ func ofTopic(c session.Call, losses []adminclient.Loss) ([]adminclient.Loss, err
 
 func (st *storeCommands) move(ctx context.Context, c session.Call) error {
 	r := adminclient.BackupRequest{Kind: "move", From: c.Args[0], To: c.Args[1], Lost: st.lost}
+	if err := checkAllBrokersHave(ctx, c, r.To); err != nil {
+		return err
+	}
 	question := fmt.Sprintf("This copies all messages and backups of the store %s to %s, and stops using %[1]s. "+
 		"Older builds cannot open the cluster afterwards.", r.From, r.To)
 	if st.lost {
@@ -230,8 +233,29 @@ func (st *storeCommands) move(ctx context.Context, c session.Call) error {
 		}
 		c.Out.Line("Moved the store %s to %s: copied %s and %s.", r.From, r.To, units.RoughSize(done.Moved.Bytes),
 			units.Plural(done.Moved.Backups, "backup"))
-		c.Out.Line("In the settings of all brokers, put %s in the place of %s. The cluster does not need %[2]s any more.", r.To, r.From)
+		c.Out.Line("The cluster does not need %s any more. In objectStores and backupStore of all brokers, put %s in its place.", r.From, r.To)
 	})
+}
+
+// checkAllBrokersHave keeps a move from beginning in the middle of the restart that adds its store.
+func checkAllBrokersHave(ctx context.Context, c session.Call, store string) error {
+	cluster, err := c.Admin.Checkup(ctx, false)
+	if err != nil {
+		return err
+	}
+	for _, b := range cluster.Brokers {
+		if b.Daemon == nil {
+			return session.Fail(session.Unhealthy, fmt.Errorf("the broker %s does not answer, or is of an older build", b.Name), "")
+		}
+		if !slices.Contains(b.Stores, store) {
+			return session.Fail(session.Usage, fmt.Errorf("the settings of the broker %s name no object store %q", b.Name, store),
+				"Add it to objectStores of all brokers, and restart them one at a time.")
+		}
+		if failure := b.FailingStores[store]; failure != "" {
+			return session.Fail(session.Unhealthy, fmt.Errorf("the store %q does not work for %s: %s", store, b.Name, failure), "")
+		}
+	}
+	return nil
 }
 
 func confirmAndRun(ctx context.Context, c session.Call, r adminclient.BackupRequest, question string) (adminclient.BackupResult, error) {

@@ -42,7 +42,8 @@ type Daemon struct {
 
 	Storage Storage `json:"storage,omitzero"`
 	Clients Clients `json:"clients,omitzero"`
-	// FailingStores has the errors of the object stores that a broker cannot use, by their names.
+	// Stores are the names of a broker's object stores. FailingStores has the errors of those that it cannot use.
+	Stores        []string          `json:"stores,omitempty"`
 	FailingStores map[string]string `json:"failingStores,omitempty"`
 
 	// These are large, and given only on request.

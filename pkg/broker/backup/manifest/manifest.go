@@ -72,6 +72,8 @@ type Manifest struct {
 	Records map[string][]byte `json:"records"`
 	// Committing are the transactions of Kafka's producers that are committed, and whose end may not have reached their groups.
 	Committing []KafkaTransaction `json:"committing,omitempty"`
+	// KafkaNamespace is that of the topics which ACLs name without one. It is empty in version 1.
+	KafkaNamespace string `json:"kafkaNamespace,omitempty"`
 	// Missing are the series that the lists name, and that were not whole in the store when the backup was taken.
 	Missing []archive.Series `json:"missing,omitempty"`
 }

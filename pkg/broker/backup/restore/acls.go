@@ -48,10 +48,26 @@ func (p *planner) storedACLs() (backup, cluster storedACLs) {
 
 func (p *planner) home() naming.NamespaceName { return cmp.Or(p.Home, access.DefaultHome()) }
 
+// checkHome refuses ACLs whose short topic names would mean other topics here than they did in the backup.
+func (p *planner) checkHome(backup storedACLs) error {
+	restored := backup.denials
+	if p.scope.whole() {
+		restored = slices.Concat(restored, backup.allows)
+	}
+	if was := p.Manifest.KafkaNamespace; len(restored) > 0 && was != "" && was != p.home().String() {
+		return fmt.Errorf("%w: its ACLs were written for kafkaTenant and kafkaNamespace %s, and these brokers have %s. "+
+			"Restore it into a cluster with the same two settings", ErrBadScope, was, p.home())
+	}
+	return nil
+}
+
 // addAccess is the last step, since it depends on what the others restore. Its transactions come first, so that a restore which
 // is cut short has left no grant and no message without the denials for it.
 func (p *planner) addAccess(topics []*wholeTopic) error {
 	backup, cluster := p.storedACLs()
+	if err := p.checkHome(backup); err != nil {
+		return err
+	}
 	var denials, others []metadata.Operation
 	if p.scope.whole() {
 		denials, others = p.allAccess(backup)

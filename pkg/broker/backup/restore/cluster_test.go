@@ -174,7 +174,7 @@ func (c *cluster) plan(b backup, r restore.Request) (*restore.Plan, error) {
 	}
 	return restore.New(&restore.Input{
 		Request: r, Backup: &manifest.Summary{ID: "backup", Cluster: b.uuid}, Manifest: m, Cluster: c.metadata(), Home: c.home,
-		Now: time.Now(),
+		OwnBackup: b.uuid == string(c.metadata()[metadata.UUIDKey].Value), Now: time.Now(),
 	})
 }
 

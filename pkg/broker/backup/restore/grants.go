@@ -76,9 +76,8 @@ func adminsIn(record fields) (roles []string) {
 // isSource reports that this cluster has taken the backup, or has been restored from it as a whole. What the backup has and this
 // cluster lacks has then been deleted.
 func (p *planner) isSource() bool {
-	uuid, restored := p.Cluster[metadata.UUIDKey], p.Cluster[wholeDoneKey]
-	return uuid.Version != 0 && string(uuid.Value) == p.Backup.Cluster ||
-		restored.Version != 0 && string(restored.Value) == p.Backup.ID
+	restored := p.Cluster[wholeDoneKey]
+	return p.OwnBackup || restored.Version != 0 && string(restored.Value) == p.Backup.ID
 }
 
 // limits reports whether the permissions in the cluster's record of a key limit those of the backup. They do not if a new

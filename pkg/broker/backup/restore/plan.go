@@ -27,7 +27,7 @@ type Input struct {
 	Backup   *manifest.Summary
 	Manifest *manifest.Manifest
 	Store    string // the name by which this cluster knows the backup's store
-	// OwnBackup says that this cluster has taken it. LastLedgers is tiering.LastLedgers of its store.
+	// OwnBackup says that this history of this cluster has taken it. LastLedgers is tiering.LastLedgers of its store.
 	OwnBackup   bool
 	LastLedgers []ledger.ID
 

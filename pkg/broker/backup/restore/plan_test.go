@@ -6,8 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/broker/access"
 	"geminga/pkg/broker/backup/cut"
 	"geminga/pkg/broker/backup/manifest"
+	"geminga/pkg/security/acl"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -72,6 +74,19 @@ func TestAPartBringsNoRevokedPermissionBack(t *testing.T) {
 	for _, only := range []string{"acme", "acme/shop"} {
 		if got, _, err := written(Request{Only: only}, "east", cluster); err != nil || len(got) > 0 {
 			t.Errorf("%s writes %v: %v", only, got, err)
+		}
+	}
+}
+
+func TestShortNamesInACLsDoNotChangeTheirNamespace(t *testing.T) {
+	denial := access.PutACL(acl.Binding{
+		Pattern: acl.Pattern{ResourceType: acl.Topic, Name: "pay", PatternType: acl.Literal}, Principal: "User:intern", Host: "*",
+		Operation: acl.Read, Permission: acl.Deny,
+	})
+	for was, refused := range map[string]bool{"": false, "public/default": false, "hr/x": true} {
+		m := &manifest.Manifest{KafkaNamespace: was, Records: map[string][]byte{denial.Key: denial.Value}}
+		if _, err := New(&Input{Backup: &manifest.Summary{ID: "b"}, Manifest: m}); errors.Is(err, ErrBadScope) != refused {
+			t.Errorf("a backup from %q gives %v", was, err)
 		}
 	}
 }
