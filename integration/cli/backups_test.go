@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +45,12 @@ func ledgerObjects(t *testing.T, objects string) (paths []string) {
 		return err
 	}))
 	return paths
+}
+
+func flipLastBit(t *testing.T, path string) {
+	content := testkit.Must[[]byte](t)(os.ReadFile(path))
+	content[len(content)-1] ^= 1
+	testkit.AllSucceed(t, os.WriteFile(path, content, 0o600))
 }
 
 func TestABackupRestoresEverythingOrAPart(t *testing.T) {
@@ -89,7 +96,7 @@ func TestABackupRestoresEverythingOrAPart(t *testing.T) {
 	source.fails(6, "needs an empty cluster", "restore", id)
 	restored := startWithStore(t, objects)
 	restored.fails(3, "another cluster", "backup", "verify")
-	restored.shows("Restored 3 partitions with …\nnote: New records …", "restore", id)
+	restored.shows("Restored 3 partitions with …\nnote: New records …\nnote: If the cluster that took this backup is gone …", "restore", id)
 	restored.fails(2, "only the cluster that has taken", "backup", "delete", id, "--yes")
 	if got := committed(t, restored.kafkaClient(), "readers", "clicks"); got != "0:4 1:7" {
 		t.Errorf("the restored offsets are %s", got)
@@ -206,14 +213,14 @@ func TestBackupsAreListedVerifiedAndDeleted(t *testing.T) {
 	b.ok("backup", "verify", second.ID)
 
 	object := ledgerObjects(t, objects)[0]
-	content := testkit.Must[[]byte](t)(os.ReadFile(object))
-	content[len(content)-1] ^= 1
-	testkit.AllSucceed(t, os.WriteFile(object, content, 0o600))
+	flipLastBit(t, object)
 	b.fails(1, "wrong checksum", "backup", "verify")
+	b.ok("backup", "verify")
 	testkit.AllSucceed(t, os.Remove(object))
-	b.fails(1, "objects are missing", "backup", "verify")
-	b.fails(1, "objects are missing", "restore", second.ID, "--topic", "t", "--as", "u")
-	b.fails(3, "topics list", "topics", "show", "u")
+	b.fails(1, "have been replaced from other copies", "backup", "verify")
+	b.ok("topics", "delete", "t", "--yes")
+	testkit.AllSucceed(t, os.Remove(object))
+	b.fails(1, "objects of persistent://public/default/t are damaged or missing", "backup", "verify")
 
 	b.ok("backup", "delete", second.ID, "--yes")
 	if left := ledgerObjects(t, objects); len(left) > 0 {
@@ -246,12 +253,13 @@ func TestAKafkaTopicIsReadFromTheStore(t *testing.T) {
 func TestManualOfStores(t *testing.T) {
 	t.Parallel()
 	b := startWithStore(t, t.TempDir())
-	b.follow(append(stepsOf(t, "operating/backups.md", 7), stepsOf(t, "operating/tiered-storage.md", 2)...))
+	b.follow(slices.Concat(stepsOf(t, "operating/backups.md", 7), stepsOf(t, "operating/tiered-storage.md", 2),
+		stepsOf(t, "operating/object-stores.md", 1)))
 	b.fails(2, "one of local", "policies", "set", "events", "offload", "store=mine")
 }
 
 func testWithoutAStore(t *testing.T, b broker) {
-	for _, command := range []string{"backup", "backup list", "backup verify", "backup prune", "restore any"} {
+	for _, command := range []string{"backup", "backup list", "backup verify", "backup prune", "restore any", "stores list"} {
 		b.fails(1, "set managedLedgerOffloadDriver or objectStores", strings.Fields(command)...)
 	}
 	b.fails(2, "no object store", "topics", "create", "tiered", "--config", "remote.storage.enable=true")

@@ -63,24 +63,52 @@ func TestOlderData(t *testing.T) {
 	builds, err := os.ReadDir("testdata")
 	check(t, err)
 	for _, build := range builds {
-		t.Run(build.Name(), func(t *testing.T) { openOlder(t, filepath.Join("testdata", build.Name())) })
+		from := filepath.Join("testdata", build.Name())
+		t.Run(build.Name(), func(t *testing.T) { openOlder(t, from) })
+		if exists(filepath.Join(from, "shop.json")) && !*record {
+			t.Run(build.Name()+" restored", func(t *testing.T) { restoreOlder(t, from) })
+		}
 	}
 }
 
+// broker is a standalone with the addresses of its listeners.
+type broker struct {
+	proc                    *harness.Proc
+	pulsar, kafka, registry string
+}
+
 // settingsFor keeps the offsets of groups for a hundred years, since the data gets older.
-func settingsFor(from, kafkaAddress string) []string {
+func (b *broker) settingsFor(from, dir string) []string {
 	sets := []string{"brokerDeduplicationEnabled=true"}
 	if exists(filepath.Join(from, "kafka.json")) {
-		sets = append(sets, "kafkaListeners=PLAINTEXT://"+kafkaAddress, "kafkaOffsetsRetentionMinutes=52560000",
+		sets = append(sets, "kafkaListeners=PLAINTEXT://"+b.kafka, "kafkaOffsetsRetentionMinutes=52560000",
 			"transactionCoordinatorEnabled=true")
+	}
+	if _, port, _ := strings.Cut(b.registry, ":"); exists(filepath.Join(from, "shop.json")) {
+		sets = append(sets, "objectStores=local=file://"+filepath.Join(dir, "objects"), "schemaRegistryPort="+port)
 	}
 	return sets
 }
 
+func startBroker(t *testing.T, from, dir string) *broker {
+	b := &broker{}
+	var err error
+	for _, address := range []*string{&b.kafka, &b.registry} {
+		*address, err = harness.FreeAddr()
+		check(t, err)
+	}
+	b.proc, b.pulsar, err = harness.NewStandalone(harness.Options{Bin: *binDir, Dir: dir, BrokerSets: b.settingsFor(from, dir)})
+	check(t, err)
+	check(t, b.proc.Start())
+	t.Cleanup(b.proc.Kill)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	check(t, b.proc.WaitReady(ctx))
+	return b
+}
+
 func openOlder(t *testing.T, from string) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
 	dir := t.TempDir()
 	run(t, "tar", "-xzf", filepath.Join(from, "data.tgz"), "-C", dir)
 	check(t, os.Rename(filepath.Join(dir, "data"), filepath.Join(dir, "standalone")))
@@ -91,20 +119,30 @@ func openOlder(t *testing.T, from string) {
 	for _, daemon := range []string{"bookied", "brokerd"} {
 		run(t, filepath.Join(*binDir, daemon), "config", "--conf", filepath.Join(from, daemon+".conf"))
 	}
-	kafka, err := harness.FreeAddr()
-	check(t, err)
-	p, url, err := harness.NewStandalone(harness.Options{Bin: *binDir, Dir: dir, BrokerSets: settingsFor(from, kafka)})
-	check(t, err)
-	check(t, p.Start())
-	defer p.Kill()
-	check(t, p.WaitReady(ctx))
-	client, err := pulsar.NewClient(pulsar.ClientOptions{URL: url, Logger: plog.DefaultNopLogger()})
+	b := startBroker(t, from, dir)
+	b.checkContent(t, from)
+	if exists(filepath.Join(dir, "objects")) && !*record {
+		for _, command := range []string{"backup", "backup verify", "stores repair --all", "backup prune", "stores list"} {
+			b.geminga(t, strings.Fields(command)...)
+		}
+	}
+	check(t, b.proc.Term(time.Minute))
+	verify()
+}
+
+func (b *broker) checkContent(t *testing.T, from string) {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	client, err := pulsar.NewClient(pulsar.ClientOptions{URL: b.pulsar, Logger: plog.DefaultNopLogger()})
 	check(t, err)
 	defer client.Close()
 
-	checkState(ctx, t, p, client, filepath.Join(from, "state.json"))
+	checkState(ctx, t, b.proc, client, filepath.Join(from, "state.json"))
 	if file := filepath.Join(from, "kafka.json"); exists(file) {
-		checkKafka(ctx, t, kafka, file)
+		checkKafka(ctx, t, b.kafka, file)
+	}
+	if file := filepath.Join(from, "shop.json"); exists(file) {
+		checkShop(ctx, t, b, file)
 	}
 	m, digests := readJSON[manifest](t, filepath.Join(from, "manifest.json")), map[string]string{}
 	lastSequence := int64(-1)
@@ -136,9 +174,6 @@ func openOlder(t *testing.T, from string) {
 			t.Errorf("%s: partitions %v, %v, want %d", topic, got, err, want)
 		}
 	}
-	client.Close()
-	check(t, p.Term(time.Minute))
-	verify()
 }
 
 func digest(ctx context.Context, t *testing.T, client pulsar.Client, topic string) string {

@@ -3,8 +3,6 @@ package formats
 import (
 	"context"
 	"encoding/hex"
-	"encoding/json"
-	"net/http"
 	"reflect"
 	"strings"
 	"testing"
@@ -46,15 +44,7 @@ func checkState(ctx context.Context, t *testing.T, p *harness.Proc, client pulsa
 
 func getAdmin(ctx context.Context, t *testing.T, p *harness.Proc, path string, into any) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.HTTP+"/admin/v2/"+path, http.NoBody)
-	check(t, err)
-	response, err := p.Client.Do(request)
-	check(t, err)
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		t.Fatalf("GET %s: %s", path, response.Status)
-	}
-	check(t, json.NewDecoder(response.Body).Decode(into))
+	getJSON(ctx, t, p, "http://"+p.HTTP+"/admin/v2/"+path, into)
 }
 
 func keysAndPayloads(ctx context.Context, t *testing.T, client pulsar.Client, topic string, compacted bool) (pairs []any) {
