@@ -121,11 +121,11 @@ func (s *Stores) Probe(ctx context.Context, name string) error {
 	defer cancel()
 	st, err := s.State(ctx)
 	if err != nil {
-		return nil //nolint:nilerr // that says nothing about the store
+		return nil // that says nothing about the store
 	}
 	token, err := s.env.Metadata.Get(ctx, keyOf(name))
 	if err != nil {
-		return nil //nolint:nilerr // likewise
+		return nil
 	}
 	if p := (&Place{w, name, st.ID}); token.Version != 0 {
 		err = p.findToken(ctx, string(token.Value))
