@@ -198,6 +198,25 @@ func (s *Service) check(ctx context.Context, also func(*need) bool, p *progress)
 	if err != nil {
 		return &Checked{}, err
 	}
+	return s.checkInventory(ctx, inv, func(n *need) bool { return also(n) || suspects[seriesOf(&n.ledger)] }, p)
+}
+
+// checkRoutinely is check without the older backups, unless damage is known. Their manifests would cost most of its time, and the
+// background verification reads them too.
+func (s *Service) checkRoutinely(ctx context.Context) error {
+	if len(s.knownLosses()) > 0 {
+		_, err := s.check(ctx, none, &progress{})
+		return err
+	}
+	inv, err := s.readNewest(ctx, 1)
+	if err == nil {
+		inv.partial = true
+		_, err = s.checkInventory(ctx, inv, none, &progress{})
+	}
+	return err
+}
+
+func (s *Service) checkInventory(ctx context.Context, inv *inventory, suspect func(*need) bool, p *progress) (*Checked, error) {
 	c, err := s.newChecker(ctx, inv.state, p)
 	if err != nil {
 		return &Checked{}, err
@@ -206,7 +225,6 @@ func (s *Service) check(ctx context.Context, also func(*need) bool, p *progress)
 	for _, n := range inv.needs.sorted() {
 		byStore[n.ledger.Copy.Store] = append(byStore[n.ledger.Copy.Store], n)
 	}
-	suspect := func(n *need) bool { return also(n) || suspects[seriesOf(&n.ledger)] }
 	for _, name := range slices.Sorted(maps.Keys(byStore)) {
 		if err := c.checkStore(ctx, name, byStore[name], p, suspect); err != nil {
 			c.fail(fmt.Errorf("the store %q: %w", name, err))
@@ -275,7 +293,7 @@ func ledgersOf(all []*need) []ledgerlist.Ledger {
 
 // forgetUnneeded ends the records of series whose topics and backups are gone.
 func (c *checker) forgetUnneeded(ctx context.Context, inv *inventory) {
-	if inv.unread != nil {
+	if inv.partial || inv.unread != nil {
 		return
 	}
 	unneeded := maps.Clone(c.recorded)

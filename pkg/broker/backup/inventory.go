@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"geminga/pkg/broker/backup/cut"
@@ -99,6 +100,8 @@ type inventory struct {
 	onBookies map[ledger.ID]ledgerlist.Ledger
 	// unread says which backups are missing from it.
 	unread error
+	// partial says that it lacks the older backups.
+	partial bool
 }
 
 // readLists returns the inventory without the backups.
@@ -130,20 +133,25 @@ func (s *Service) readLists(ctx context.Context) (*inventory, error) {
 
 // readInventory fails only without the metadata.
 func (s *Service) readInventory(ctx context.Context) (*inventory, error) {
+	return s.readNewest(ctx, math.MaxInt)
+}
+
+// readNewest is readInventory with only so many of the newest backups of each store.
+func (s *Service) readNewest(ctx context.Context, backups int) (*inventory, error) {
 	inv, err := s.readLists(ctx)
 	if err != nil {
 		return nil, err
 	}
 	names, err := s.env.Stores.InUse(ctx)
 	for _, name := range names {
-		if err := s.addBackups(ctx, inv.needs, name); err != nil {
+		if err := s.addBackups(ctx, inv.needs, name, backups); err != nil {
 			inv.unread = errors.Join(inv.unread, fmt.Errorf("the backups in the store %q: %w", name, err))
 		}
 	}
 	return inv, err
 }
 
-func (s *Service) addBackups(ctx context.Context, all needs, store string) error {
+func (s *Service) addBackups(ctx context.Context, all needs, store string, newest int) error {
 	p, err := s.env.Stores.Recognize(ctx, store)
 	if err != nil {
 		return err
@@ -153,7 +161,7 @@ func (s *Service) addBackups(ctx context.Context, all needs, store string) error
 		return err
 	}
 	var errs []error
-	for i := range owned.Backups {
+	for i := max(0, len(owned.Backups)-newest); i < len(owned.Backups); i++ {
 		b := &owned.Backups[i]
 		switch m, err := readBackup(ctx, p, b); {
 		case err == nil:

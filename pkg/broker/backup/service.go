@@ -149,6 +149,7 @@ func (s *Service) Changed(items []metadata.Item, synced bool) {
 			delete(s.mu.jobs, item.Key)
 			delete(s.mu.damaged, item.Key)
 		case item.Key == reopenKey && wasSynced:
+			s.mu.jobs[item.Key] = time.Now() // so that it is forgotten like the job that wrote it
 			go s.reopenHere(item.Value)
 		case strings.HasPrefix(item.Key, damagedPrefix):
 			s.mu.damaged[item.Key] = decodeLosses(item)

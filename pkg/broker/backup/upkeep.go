@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/broker/tiering"
 	"geminga/pkg/messaging/archive"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -20,20 +21,24 @@ import (
 // one when it first leads, since the cluster may have been started from an old copy of its disks.
 func (s *Service) keepChecking() {
 	for led := false; ; {
+		var err error
 		select {
 		case <-s.life.Done():
 			return
 		case <-s.suspected:
+			_, err = s.check(s.life, none, &progress{})
+			jobs.Receive(s.life, time.After(checkPause)) // readers report the same damage again and again
 		case <-time.After(s.tick()):
-			st, leads := s.leads()
-			if !leads || led && !due(st.Checked, st.CheckError, s.opts.CollectInterval) {
-				continue
+			switch st, leads := s.leads(); {
+			case !leads:
+			case !led && (st.CheckError == "" || due(st.Checked, st.CheckError, s.opts.CollectInterval)):
+				_, err = s.check(s.life, none, &progress{})
+				led = err == nil
+			case due(st.Checked, st.CheckError, s.opts.CollectInterval):
+				err = s.checkRoutinely(s.life)
 			}
-			led = true
 		}
-		_, err := s.check(s.life, none, &progress{})
 		s.warn("the check of the object stores has failed, and will be tried again", err)
-		jobs.Receive(s.life, time.After(checkPause)) // readers report the same damage again and again
 	}
 }
 
@@ -118,6 +123,8 @@ const (
 	verifySlice = time.Hour
 	// leastCost is what one object counts for at least, so that the rate also bounds the requests.
 	leastCost = 64 << 10
+
+	reportSuspectsEvery = 15 * time.Minute
 )
 
 // keepVerifying reads every object that the cluster needs, at a bounded rate, and repairs what is damaged.
@@ -160,20 +167,25 @@ func (s *Service) verifySome(ctx context.Context, pass Pass) error {
 	for _, n := range all {
 		pass.Next = name(n)
 		if _, leads := s.leads(); !leads || time.Since(began) > verifySlice {
-			return s.savePass(ctx, pass)
+			return v.save(ctx, pass)
 		}
-		if time.Since(saved) > saveEvery {
+		// Each report costs a check, and most suspects have merely been collected meanwhile.
+		if since := time.Since(saved); since > reportSuspectsEvery || since > saveEvery && len(v.suspects) == 0 {
 			saved = time.Now()
-			_ = s.savePass(ctx, pass) // otherwise a little is read twice
+			_ = v.save(ctx, pass) // otherwise a little is read twice
 		}
 		pass.Incomplete = !v.verify(ctx, n) || pass.Incomplete
 	}
 	pass.Next = ""
-	return cmp.Or(context.Cause(ctx), s.savePass(ctx, pass))
+	return cmp.Or(context.Cause(ctx), v.save(ctx, pass))
 }
 
-func (s *Service) savePass(ctx context.Context, pass Pass) error {
-	return s.editStatus(ctx, func(st *Status) {
+func (v *slowVerifier) save(ctx context.Context, pass Pass) error {
+	for _, l := range v.suspects {
+		v.service.Suspect(l)
+	}
+	v.suspects = nil
+	return v.service.editStatus(ctx, func(st *Status) {
 		st.Pass = pass
 		if pass.Next == "" && !pass.Incomplete {
 			st.Verified = pass.Began
@@ -183,9 +195,10 @@ func (s *Service) savePass(ctx context.Context, pass Pass) error {
 
 // slowVerifier reads series one after the other.
 type slowVerifier struct {
-	service *Service
-	state   *tiering.State
-	places  map[string]*tiering.Place // nil for a store that does not answer
+	service  *Service
+	state    *tiering.State
+	places   map[string]*tiering.Place // nil for a store that does not answer
+	suspects []ledgerlist.Ledger
 }
 
 // verify reports whether it could read a series. It leaves the repair to a check, which knows whether that is still needed.
@@ -205,7 +218,7 @@ func (v *slowVerifier) verify(ctx context.Context, n *need) bool {
 	})
 	switch {
 	case archive.IsDamage(err):
-		s.Suspect(n.ledger)
+		v.suspects = append(v.suspects, n.ledger)
 	case err != nil:
 		delete(v.places, store)
 		return false
