@@ -70,7 +70,7 @@ var layout = map[string]rules{
 	"broker/serving": {
 		"archive auth authz backlogcache catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch " +
 			"kafkaimport kafkareaders ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload " +
-			"offsetgap offsetlog ownership policy pulsarpb ratelimit refusal replication schema series sharedlog " +
+			"offsetgap offsetlog ownership policy pulsarpb ratelimit refusal replication schema schemabridge series sharedlog " +
 			"sharepartition subscription tiering topic topicstats txn txnbuffer", true, true,
 	},
 	"broker/stats": {
@@ -140,7 +140,7 @@ var layout = map[string]rules{
 		"entryformat jobs kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec schemaid", true, false,
 	},
 	"frontend/admin/inventory": {
-		"authz catalog jobs kafkareaders naming ownership schema serving stats topic topicstats", true, true,
+		"authz catalog jobs kafkareaders naming ownership policy schema serving stats topic topicstats", true, true,
 	},
 	"frontend/admin/checkup":     {"bookieclient catalog inventory naming ownership policy selfreport", true, false},
 	"frontend/admin/kafkagroups": {"auth authz catalog inventory jobs kafkaadmin naming serving", false, false},
@@ -250,8 +250,8 @@ var layout = map[string]rules{
 
 	"frontend/kafka/groupconfig": {"metadata metastore topicconfig", false, true},
 	"frontend/kafka/sharing": {
-		"auth authz broker catalog coordinator group groupconfig groupoffsets jobs kafkareaders lifecycle metastore " +
-			"naming offsetlog refusal serving sharepartition sharestate topicconfig", false, true,
+		"auth authz broker catalog coordinator group groupconfig groupoffsets jobs kafkaadmin kafkabatch kafkareaders lifecycle " +
+			"metastore naming offsetlog policy refusal serving sharepartition sharestate topicconfig", false, true,
 	},
 	"messaging/sharepartition": {
 		"jobs kafkabatch kafkareaders ledger offsetlog series sharestate topicstats txnbuffer", false, true,

@@ -98,6 +98,22 @@ groups:
           summary: "{{ $labels.pulsar_subscription_name }} of {{ or $labels.pulsar_topic $labels.pulsar_namespace }} has a backlog and no consumer"
           description: Its backlog stays on disk. Start the consumer, or delete the subscription.
 
+      - alert: GemingaShareGroupHoldsBackRetention
+        expr: geminga_broker_kafka_share_beyond_retention_bytes > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The share group {{ $labels.messaging_consumer_group_name }} keeps {{ $value | humanize1024 }}B of {{ or $labels.pulsar_topic $labels.pulsar_namespace }} beyond its retention"
+          description: Start its workers, delete the group, or set geminga.retention.overrides.share.groups=true on the topic.
+
+      - alert: GemingaDeadLettersWaiting
+        expr: geminga_broker_kafka_share_dead_letters_waiting > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The share group {{ $labels.messaging_consumer_group_name }} cannot write the dead letters of {{ or $labels.pulsar_topic $labels.pulsar_namespace }}"
+          description: The group stops when too many wait. geminga subscriptions show says why.
+
       - alert: GemingaTransactionOpen
         expr: geminga_transaction_oldest_age_seconds > 120
         for: 8m

@@ -22,6 +22,7 @@ var (
 type Service struct {
 	Groups Groups
 	Topics Topics
+	Shares Shares
 	// Locate finds the coordinator of a group.
 	Locate func(ctx context.Context, groupID string) (ownership.Location, error)
 }

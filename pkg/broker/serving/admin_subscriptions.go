@@ -101,8 +101,13 @@ func (s *Subscriptions) ClearBacklog(ctx context.Context, name naming.TopicName,
 	return s.Skip(ctx, name, subscription, math.MaxInt64)
 }
 
-// Skip acknowledges the first entries of a backlog.
+// Skip acknowledges the first entries of a backlog. The backlog of a share group counts records, so there it skips records.
 func (s *Subscriptions) Skip(ctx context.Context, name naming.TopicName, subscription string, entries int64) error {
+	if entries > 0 && entries < math.MaxInt64 {
+		if isShare, err := s.skipRecords(ctx, name, subscription, entries); isShare {
+			return err
+		}
+	}
 	return s.caller.call(ctx, name, func(lt *Loaded, done func(error)) {
 		lt.Topic.Subscriptions().Skip(subscription, entries, done)
 	})

@@ -31,6 +31,8 @@ func (lt *Loaded) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
 	if !lt.topics.MayDelete() {
 		return
 	}
+	// With cleanup.policy=compact alone, retention deletes nothing that Kafka's consumers read.
+	r.RetentionOverShares = p.Kafka.IsOn(policy.ConfigRetentionOverShares) && (!p.Kafka.NeedsKeys || p.Kafka.KeysExpire)
 	if p.MessageTTL != nil {
 		r.TTL = policy.Duration(int64(*p.MessageTTL), time.Second)
 	}

@@ -19,6 +19,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/sharepartition"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/storage/ledger"
@@ -52,6 +53,8 @@ type Registry struct {
 	Groups groupoffsets.Board
 	// mayNumber is set by the Kafka front end; see AllowNumberingIf.
 	mayNumber atomic.Pointer[func() bool]
+	// shareGroups is set by the Kafka front end too; see ServeShareGroups.
+	shareGroups atomic.Pointer[ShareGroups]
 
 	TopicPool            *executor.Pool
 	TopicEnv             topic.Env // without its Options
@@ -264,6 +267,7 @@ func (ts *Registry) load(lt *Loaded, finished func(error)) {
 	env := ts.TopicEnv
 	env.Ledger.Executor = lt.Exec
 	env.Ledger.Epoch = lt.Bundle.Epoch
+	env.SendDeadLetters = func(group string, p *sharepartition.Partition) { go ts.sendDeadLetters(lt, group, p) }
 	env.Lost = func(_ *topic.Topic, err error) { ts.lost(lt, err) }
 	began := time.Now()
 	opened := func(t *topic.Topic, err error) { // on the topic's executor

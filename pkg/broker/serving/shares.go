@@ -6,14 +6,28 @@ import (
 	"fmt"
 
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/sharepartition"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/txnbuffer"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
 )
+
+// ShareGroups is the part of share groups that needs their configs, which Kafka's front end has. The methods block.
+type ShareGroups interface {
+	// ReadsCommitted reports that a group does not get aborted records.
+	ReadsCommitted(ctx context.Context, groupID string) (bool, error)
+	// SendDeadLetters tries once to write each record that waits for the dead-letter topic.
+	SendDeadLetters(ctx context.Context, from DeadLetterSource) error
+}
+
+// ServeShareGroups is called once. Until then, dead letters wait.
+func (ts *Registry) ServeShareGroups(groups ShareGroups) { ts.shareGroups.Store(&groups) }
 
 // CheckShareGroupID returns an error for an id that cannot be the name of a subscription.
 func CheckShareGroupID(id string) error {
@@ -100,6 +114,55 @@ func (s *Subscriptions) MoveShare(ctx context.Context, name naming.TopicName, gr
 		return fmt.Errorf("%w: %w", refusal.ErrNotAllowed, err)
 	}
 	return transientIfClosed(err)
+}
+
+// skipRecords is Skip for the subscription of a share group. It does nothing for any other.
+func (s *Subscriptions) skipRecords(ctx context.Context, name naming.TopicName, groupID string, n int64) (isShare bool, _ error) {
+	err := s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.HasShare(groupID, done) })
+	if errors.Is(err, refusal.ErrNoSubscription) || errors.Is(err, refusal.ErrNotAllowed) {
+		return false, nil
+	}
+	if err != nil {
+		return true, err
+	}
+	lt, log, err := s.caller.loaded.openLog(ctx, name)
+	if err != nil {
+		return true, err
+	}
+	committed := false
+	if groups := lt.topics.shareGroups.Load(); groups != nil {
+		committed, err = (*groups).ReadsCommitted(ctx, groupID)
+	}
+	if err != nil {
+		return true, err
+	}
+	p, err := lt.existingShare(ctx, groupID)
+	if err == nil {
+		err = p.Skip(ctx, lt.shareLog(log), n, committed)
+	}
+	return true, transientIfClosed(err)
+}
+
+// shareLog is a partition as the broker itself reads it for a share group. No dispatch rate applies.
+type shareLog struct {
+	loaded *Loaded
+	log    *offsetlog.Log
+	marker *schemabridge.Marker
+}
+
+func (lt *Loaded) shareLog(log *offsetlog.Log) shareLog {
+	return shareLog{lt, log, lt.topics.catalog.Schemas.Bridge.NewMarker(lt.Name)}
+}
+
+func (l shareLog) Log() *offsetlog.Log { return l.log }
+func (l shareLog) BeginBatches()       { l.marker.Begin() }
+
+func (l shareLog) Judge(entry []byte, at ledger.Position) txnbuffer.Verdict {
+	return l.loaded.Topic.Judge(entry, at)
+}
+
+func (l shareLog) Convert(ctx context.Context, entry []byte) ([]byte, error) {
+	return l.marker.Fetched(ctx, entry)
 }
 
 // DeleteShare deletes what a partition has of a share group.

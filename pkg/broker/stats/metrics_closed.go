@@ -55,7 +55,10 @@ func statsOfSummary(s *topic.Summary, now time.Time) *topicstats.Topic {
 			sub.Stalled = now.Sub(time.UnixMilli(max(stored.IdleSince, stored.OldestStored)))
 		}
 		if stored.ShareLag != nil {
-			sub.ShareGroup, sub.MsgBacklog, sub.MsgBacklogNoDelayed = &topicstats.ShareGroup{}, *stored.ShareLag, *stored.ShareLag
+			sub.MsgBacklog, sub.MsgBacklogNoDelayed = *stored.ShareLag, *stored.ShareLag
+			sub.ShareGroup = &topicstats.ShareGroup{
+				DeadLettersWaiting: stored.DeadLettersWaiting, BytesBeyondRetention: stored.BytesBeyondRetention,
+			}
 		}
 		st.Subscriptions[name] = sub
 		st.MsgBacklog, st.BacklogSize = st.MsgBacklog+sub.MsgBacklog, max(st.BacklogSize, sub.BacklogSize)

@@ -35,6 +35,7 @@ func (tb *tableBuilder) topicTables() []table {
 			textLabel("messaging.consumer.group.name", func(r *subscriptionRow) string { return r.name }),
 		), series.UpDown("geminga.broker.kafka.group.lag", "{message}", "Messages that a Kafka group has yet to commit or finish.",
 			func(r *subscriptionRow) int64 { return r.MsgBacklog })),
+		tb.shareGroupTable(),
 	}
 	tables = append(tables, tb.replicationTables()...)
 	if o.Consumers {

@@ -69,11 +69,24 @@ func (v visit) backlogDue(r *serving.SweepRules, s *topic.Summary) bool {
 		switch {
 		case v.over(sub.IdleSince, b.SubscriptionExpiration), v.agesOut(sub.OldestStored, b.TTL),
 			b.AgeQuota.Action == topic.EvictBacklog && v.agesOut(sub.OldestStored, time.Duration(b.AgeQuota.Limit)*time.Second),
-			b.SizeQuota.Action == topic.EvictBacklog && b.SizeQuota.Limit > 0 && sub.BacklogBytes > b.SizeQuota.Limit:
+			b.SizeQuota.Action == topic.EvictBacklog && b.SizeQuota.Limit > 0 && sub.BacklogBytes > b.SizeQuota.Limit,
+			sub.ShareLag != nil && v.shareDue(r, &sub):
 			return true
 		}
 	}
 	return false
+}
+
+// shareDue reports that a share group has dead letters to write, or is to lose its backlog to retention. It is also true when the
+// backlog may have outlived the retention, so that the summary says so.
+func (v visit) shareDue(r *serving.SweepRules, sub *topic.SubscriptionSummary) bool {
+	if sub.DeadLettersWaiting > 0 {
+		return true
+	}
+	if sub.BytesBeyondRetention > 0 {
+		return r.Backlog.RetentionOverShares
+	}
+	return *sub.ShareLag > 0 && v.agesOut(sub.OldestStored, r.Retention.Time)
 }
 
 func (v visit) deletionDue(r *serving.SweepRules, s *topic.Summary) bool {

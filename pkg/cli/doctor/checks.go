@@ -27,6 +27,7 @@ var checkTable = []struct {
 	{addressesCheck, "advertised addresses that do not work from this machine", checkAddresses},
 	{"backlogs", "namespaces and topics without a backlog quota or a TTL", checkBacklogs},
 	{"retention", "topics that keep nothing, for lack of a subscription and a retention", checkRetention},
+	{"share-groups", "those that hold back a topic's retention, or cannot write their dead letters", checkShareGroups},
 	{"auto-creation", "brokers on which a misspelled name makes a topic", checkAutoCreation},
 	{"backups", "no recent backup", checkBackups},
 	{"stores", "object stores that fail, have damaged objects, or are shared with a clone", checkStores},

@@ -111,6 +111,12 @@ func TestEachFaultIsFoundByItsCheckAlone(t *testing.T) {
 		{"backlogs", "[t/n]", func(f *facts) { f.Namespaces[0].Unlimited.Add("t/n/a") }},
 		{"backlogs retention", "timeout", func(f *facts) { f.NamespacesError = "timeout" }},
 		{"retention", "[t/n/a]", func(f *facts) { f.Namespaces[0].Unkept.Add("t/n/a") }},
+		{"share-groups", `"tried" on t/n/a (16`, func(f *facts) {
+			f.Namespaces[0].ShareGroups = []selfreport.ShareGroup{{Topic: "t/n/a", Group: "tried", BytesBeyondRetention: 16 << 20}}
+		}},
+		{"share-groups", "dead letters: no such topic", func(f *facts) {
+			f.Namespaces[0].ShareGroups = []selfreport.ShareGroup{{Topic: "t/n/a", Group: "g", DeadLetterError: "no such topic"}}
+		}},
 		{"auto-creation", "[b]", func(f *facts) { f.Brokers[1].Clients.CreatesNamespaces = true }},
 		{"stores", "[b]", func(f *facts) { f.Brokers[1].FailingStores = map[string]string{"main": "403"} }},
 		{"stores", "main", func(f *facts) {

@@ -25,7 +25,7 @@ func Subscriptions(s *session.Session) *cobra.Command {
 		createSubscription(s),
 		resetSubscription(s),
 		s.Destructive(s.AdminCommand("skip TOPIC SUBSCRIPTION ENTRIES",
-			"Acknowledge the first entries of a backlog; a batch is one entry", skipEntries)),
+			"Acknowledge the first entries of a backlog; a batch is one entry, except for a share group", skipEntries)),
 		s.Destructive(s.AdminCommand("clear TOPIC SUBSCRIPTION", "Acknowledge the whole backlog", clearBacklog)),
 		deleteSubscription(s))
 	group.Aliases = append(group.Aliases, "subs")
@@ -300,13 +300,19 @@ func skipEntries(ctx context.Context, c session.Call) error {
 			return "", session.Fail(session.Usage, errors.New("each partition has its own first entries"),
 				fmt.Sprintf("Name one, as in %s-partition-%d.", c.Args[0], example))
 		}
+		if s.stats.ShareGroup != nil {
+			return fmt.Sprintf("This acknowledges the first %s that the share group %s has not finished. No dead letter is written.",
+				units.Plural(n, "message"), s), nil
+		}
 		return fmt.Sprintf("This acknowledges the first %s of %s, whose consumers never get them. A batch is one entry.",
 			units.Plural(n, "entry"), s), nil
 	}, func(s subscription) error { return c.Admin.Skip(ctx, s.topic.Name, s.name, n) })
 	if err != nil {
 		return err
 	}
-	return moved(ctx, c, fmt.Sprintf("Skipped %s of %s", units.Plural(min(n, sub.stats.MsgBacklog), "entry"), sub))
+	skipped := sub.stats
+	skipped.MsgBacklog = min(n, skipped.MsgBacklog)
+	return moved(ctx, c, fmt.Sprintf("Skipped %s of %s", backlogOf(skipped), sub))
 }
 
 func clearBacklog(ctx context.Context, c session.Call) error {

@@ -281,7 +281,7 @@ func contents(ctx context.Context, c session.Call, t adminclient.Topic) ([]strin
 }
 
 func backlogOf(sub adminclient.SubscriptionStats) string {
-	if sub.IsKafkaGroup() {
+	if sub.IsKafkaGroup() || sub.ShareGroup != nil {
 		return units.Plural(sub.MsgBacklog, "message")
 	}
 	return units.Plural(sub.MsgBacklog, "entry")

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 
 	"geminga/pkg/broker/scalable"
@@ -18,6 +19,9 @@ func (h *handler) audited(row route) http.HandlerFunc {
 	// Only bodies that say who may do what are logged: others can hold credentials.
 	showBody := strings.Contains(strings.ToLower(row.path), "permissions") || strings.HasSuffix(row.path, "/subscriptionAuthMode") ||
 		row.path == pathAdmin+"/tenants/{tenant}" || strings.HasPrefix(row.path, pathACLs) || row.path == pathQuotas
+	frequent := slices.Contains([]string{ // brokers make many of these calls
+		transactions.CallsPath, scalable.CallsPath, pathShareMember, pathDeadLetters + pathTopicName,
+	}, row.path)
 	return func(w http.ResponseWriter, r *http.Request) {
 		var body bytes.Buffer
 		if showBody {
@@ -25,7 +29,7 @@ func (h *handler) audited(row route) http.HandlerFunc {
 		}
 		answer := &statusRecorder{ResponseWriter: w}
 		row.serve(answer, r)
-		changes := row.changes(r) && row.path != transactions.CallsPath && row.path != scalable.CallsPath // brokers make many
+		changes := row.changes(r) && !frequent
 		if answer.status == http.StatusTemporaryRedirect || !changes && answer.status != http.StatusForbidden {
 			return
 		}

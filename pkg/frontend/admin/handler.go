@@ -102,6 +102,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		strings.HasPrefix(r.URL.Path, pathACLs) {
 		limit = maxKafkaBody
 	}
+	if strings.HasPrefix(r.URL.Path, pathDeadLetters+"/") {
+		limit = maxDeadLettersBody
+	}
 	streamed := hasStreamedBody(r.URL.Path)
 	if streamed {
 		limit = h.maxStreamedBody

@@ -83,6 +83,10 @@ func (a *kafkaAPI) kafkaRoutes() []route {
 			a.on.owner(a.serveShareHere)},
 		{"PUT", pathPersistent + subpathShare, superuser, "move it; for other brokers", a.on.owner(a.moveShareHere)},
 		{"DELETE", pathPersistent + subpathShare, superuser, "delete it; for other brokers", a.on.owner(a.deleteShareHere)},
+		{"POST", pathDeadLetters + pathTopicName, superuser, "store dead letters of a share group in a partition; for other brokers",
+			a.on.persistent(a.writeDeadLettersHere)},
+		{"PUT", pathShareMember, superuser, "give a member of a share group no records for a moment; for other brokers",
+			a.on.broker(a.reserveMemberHere)},
 	}
 	if a.broker.Kafka == nil {
 		for i := range rows {

@@ -108,6 +108,7 @@ func (e *peerError) Is(target error) bool {
 // peerCall is a request to another broker.
 type peerCall struct {
 	method, subpath string
+	path            string // takes the place of the topic's own path
 	force           bool
 	query           url.Values
 	body, answer    any // JSON; nil: none
@@ -126,7 +127,8 @@ func (f *forwarder) atOwner(ctx context.Context, name naming.TopicName, c peerCa
 	if err != nil {
 		return err
 	}
-	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", webURL, topicPath(name), c.subpath, c.force, queryAuthoritative, !at.Owned)
+	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", webURL, cmp.Or(c.path, topicPath(name)), c.subpath, c.force,
+		queryAuthoritative, !at.Owned)
 	if len(c.query) > 0 {
 		target += "&" + c.query.Encode()
 	}

@@ -8,6 +8,7 @@ import (
 	"net/url"
 
 	"geminga/pkg/broker"
+	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
@@ -17,8 +18,9 @@ import (
 // TopicAdmin makes changes that involve the owners of a topic's partitions, for the front ends of other protocols. It checks no
 // permission.
 type TopicAdmin struct {
-	api    topicsAPI
-	shares *serving.Subscriptions
+	api     topicsAPI
+	shares  *serving.Subscriptions
+	brokers func() []ownership.Member // the live ones, this one first
 }
 
 // NewTopicAdmin returns one that calls other brokers as Options.Client and Options.PeerTLS say.
@@ -26,7 +28,7 @@ func NewTopicAdmin(core *broker.Core, client *http.Client, peerTLS bool) *TopicA
 	owners := &forwarder{&Options{Client: client, PeerTLS: peerTLS}, core.Owners.Lookups, core.Owners.Listeners, core.Catalog}
 	subscriptions := &subscriptionsAPI{owners: owners, catalog: core.Catalog, subscriptions: core.Topics.Subscriptions}
 	api := topicsAPI{owners: owners, subscriptions: subscriptions, catalog: core.Catalog, topics: core.Topics.Admin}
-	return &TopicAdmin{api, core.Topics.Subscriptions}
+	return &TopicAdmin{api, core.Topics.Subscriptions, core.Owners.Live}
 }
 
 // Delete removes a topic with or without partitions, by force.

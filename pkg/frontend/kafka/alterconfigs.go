@@ -88,7 +88,7 @@ func (c *conn) alterConfigs(ctx context.Context, r configResource, validateOnly 
 }
 
 func (c *conn) alterGroupConfigs(ctx context.Context, id string, validateOnly bool, edit func(editable) error) error {
-	err := c.front.shares.AlterConfigs(ctx, c.login.identity, id, validateOnly, func(g groupconfig.Configs) error { return edit(g) })
+	err := c.front.shares.AlterConfigs(ctx, c.login.identity, id, validateOnly, func(g *groupconfig.Record) error { return edit(g) })
 	if err == nil && !validateOnly {
 		c.front.log.Info("Kafka client changed the configs of a group", "group", id, "role", c.login.identity.Role, "remote", c.Remote)
 	}

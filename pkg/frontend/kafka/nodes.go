@@ -36,6 +36,8 @@ type nodeRecord struct {
 	Imports bool `json:"imports,omitempty"`
 	// Shares says the same of a topic that a share group has used.
 	Shares bool `json:"shares,omitempty"`
+	// DeadLetters says the same of a topic in which records wait for a dead-letter topic.
+	DeadLetters bool `json:"deadLetters,omitempty"`
 }
 
 // node is a broker as the clients of one listener see it.
@@ -92,7 +94,7 @@ func (n *nodes) store(ctx context.Context) error {
 		r.ID = int32(out.Versions[0])
 	}
 	r.Incarnation, r.Listeners, r.Numbers = n.core.Options.Incarnation, n.own, true
-	r.Imports, r.Shares = true, true
+	r.Imports, r.Shares, r.DeadLetters = true, true, true
 	if err := meta.Put(ctx, key, item.Version, r, metastore.ErrConflict); err != nil {
 		return err
 	}
@@ -167,6 +169,10 @@ func (n *nodes) allNumber() bool { return n.all(func(r nodeRecord) bool { return
 func (n *nodes) allImport() bool { return n.all(func(r nodeRecord) bool { return r.Imports }) }
 
 func (n *nodes) allShare() bool { return n.all(func(r nodeRecord) bool { return r.Shares }) }
+
+func (n *nodes) allKnowDeadLetters() bool {
+	return n.all(func(r nodeRecord) bool { return r.DeadLetters })
+}
 
 func (n *nodes) all(can func(nodeRecord) bool) bool {
 	older := func(m ownership.Member) bool {

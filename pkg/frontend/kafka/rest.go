@@ -27,6 +27,7 @@ func (f *Frontend) ForREST() *kafkaadmin.Service {
 		},
 		Topics: &operate.Topics{Catalog: records, Limits: f.configLimits(), CheckNewName: checkNewName,
 			ConfigsOf: f.configsOf},
+		Shares: f.shares,
 		Locate: func(ctx context.Context, groupID string) (ownership.Location, error) {
 			return f.bundles.Locate(ctx, coordinator.TopicOf(groupID), false)
 		},

@@ -26,7 +26,9 @@ import (
 func (f *Frontend) startShareGroups() {
 	f.shares = sharing.New(sharing.Env{
 		Core: f.core, Groups: f.groups, Owners: f.own.Topics(f.core), ReadAhead: &f.ahead, AllShare: f.nodes.allShare,
+		AllKnowDeadLetters: f.nodes.allKnowDeadLetters, TopicName: f.topicName, KafkaName: f.kafkaName,
 	})
+	f.core.Topics.ServeShareGroups(f.shares)
 }
 
 // serveShare is serve for the requests of share groups.

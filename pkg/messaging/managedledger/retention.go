@@ -75,6 +75,32 @@ func (m *ManagedLedger) Retention() (time.Duration, int64) {
 	return m.opts.RetentionTime, m.opts.RetentionBytes
 }
 
+// Retains reports that retention keeps any entry that nobody needs.
+func (m *ManagedLedger) Retains() bool { return m.trimmer.retains() }
+
+// BeyondRetention returns the last entry that retention would delete if nobody needed it. It is false if there is none, and if
+// there is no retention at all.
+func (m *ManagedLedger) BeyondRetention() (last ledger.Position, found bool) {
+	m.assertCurrent()
+	t, s := &m.trimmer, m.shared.Snapshot()
+	if !t.retains() || s.Total() == 0 {
+		return last, false
+	}
+	newerBytes := t.newerBytes(s)
+	for i, seg := range s.Segments {
+		newerBytes -= seg.Bytes
+		end := s.LastOf(i)
+		if i == len(s.Segments)-1 {
+			end, newerBytes = s.Last(), 0
+		}
+		if t.retained(end, newerBytes) || t.justRestored(end) {
+			break
+		}
+		last, found = end, true
+	}
+	return last, found
+}
+
 // PauseTrimming keeps all entries until resume is called. done runs when no trim is under way any more, as that of Trim does.
 func (m *ManagedLedger) PauseTrimming(done func()) (resume func()) {
 	m.assertCurrent()

@@ -38,10 +38,18 @@ const (
 	ConfigRemoteCopyDisable   = "remote.log.copy.disable"
 	ConfigLocalRetentionMs    = "local.retention.ms"
 	ConfigLocalRetentionBytes = "local.retention.bytes"
+
+	// ConfigDeadLetters lets share groups write their dead letters to the topic.
+	ConfigDeadLetters = "errors.deadletterqueue.group.enable"
+	// ConfigRetentionOverShares lets retention delete what share groups have not finished. Kafka does not have it.
+	ConfigRetentionOverShares = "geminga.retention.overrides.share.groups"
 )
 
 // DefaultSegmentBytes is Kafka's.
 const DefaultSegmentBytes = 1 << 30
+
+// IsOn reports that a config which is false by default is set to true. k may be nil.
+func (k *KafkaTopic) IsOn(name string) bool { return k != nil && k.Configs[name] == "true" }
 
 // Number returns a config that is a whole number, or byDefault if it is not set.
 func (k *KafkaTopic) Number(name string, byDefault int64) int64 {

@@ -3,6 +3,7 @@ package sharepartition
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geminga/pkg/messaging/kafkareaders"
@@ -17,8 +18,10 @@ type Env struct {
 	Store func(done func(error))
 	// FindCursor gives done the first offsets of the log and of the cursor's backlog.
 	FindCursor func(done func(Cursor, error))
-	Metrics    *topicstats.Metrics
-	Logger     *slog.Logger
+	// SendDeadLetters asks for somebody to call NextDeadLetters, until EndDeadLetters returns true. It is not called meanwhile.
+	SendDeadLetters func()
+	Metrics         *topicstats.Metrics
+	Logger          *slog.Logger
 }
 
 // Partition is a share group's part in a partition, during one ownership of that.
@@ -41,12 +44,16 @@ type Partition struct {
 	expiry    *time.Timer
 	expiresAt int64 // when that fires; 0: it does not run
 	counts    counters
+	sending   bool   // see Env.SendDeadLetters
+	sendError string // why the dead letters that wait have not been written
 }
 
 // Member is a client that fetches.
 type Member struct {
 	Holder sharestate.Holder
 	ID     string
+	// Stalled is set when one of its locks expires.
+	Stalled *atomic.Bool
 	kafkareaders.Client
 }
 
@@ -66,8 +73,8 @@ func (p *Partition) Attach(m Member) {
 	}
 }
 
-// Detach releases what a member holds. inOrder says that it has not just disappeared.
-func (p *Partition) Detach(h sharestate.Holder, inOrder bool) {
+// Detach releases what a member holds. byBroker is as in sharestate.State.Leave.
+func (p *Partition) Detach(h sharestate.Holder, byBroker bool) {
 	p.mu.Lock()
 	if p.members[h] == nil {
 		p.mu.Unlock()
@@ -75,26 +82,39 @@ func (p *Partition) Detach(h sharestate.Holder, inOrder bool) {
 	}
 	delete(p.members, h)
 	p.idleSince = time.Now()
-	p.settleAndUnlock(p.state.Leave(h, inOrder), nil, nil)
+	p.settleAndUnlock(p.state.Leave(h, byBroker), nil, nil)
 }
 
 // Holds reports whether a member has any record.
 func (p *Partition) Holds(h sharestate.Holder) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.Holds(h)
+	return !p.closed && p.state.Holds(h)
 }
 
-// Acknowledge applies all acknowledgements or none, and calls done when that is stored, perhaps inline. Renewed locks last for
-// lock.
-func (p *Partition) Acknowledge(h sharestate.Holder, acks []sharestate.Ack, lock time.Duration, done func(error)) {
+// NeedsIsolation reports whether a record waits for an isolated fetch.
+func (p *Partition) NeedsIsolation(deliveryLimit int16) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.NeedsIsolation(deliveryLimit)
+}
+
+// Rules are the configs of the group that decide how a delivery ends. Each request brings those that are in force.
+type Rules struct {
+	Lock        time.Duration
+	DeadLetters bool // the group has a dead-letter topic
+}
+
+// Acknowledge applies all acknowledgements or none, and calls done when that is stored, perhaps inline.
+func (p *Partition) Acknowledge(h sharestate.Holder, acks []sharestate.Ack, rules Rules, done func(error)) {
 	p.mu.Lock()
 	if p.closed {
 		p.mu.Unlock()
 		done(offsetlog.ErrClosed)
 		return
 	}
-	until := p.clock(time.Now().Add(lock))
+	p.state.UsesDeadLetters = rules.DeadLetters
+	until := p.clock(time.Now().Add(rules.Lock))
 	o, err := p.state.Acknowledge(h, acks, until)
 	if err != nil {
 		p.mu.Unlock()
@@ -114,8 +134,12 @@ func (p *Partition) settleAndUnlock(o sharestate.Outcome, by *member, done func(
 	}
 	dropped := p.counts.dropped
 	p.mu.Unlock()
+	if o.DeadLetters > 0 {
+		p.StartDeadLetters()
+	}
 	p.env.Metrics.Acked.Add(o.Accepted + o.Rejected)
 	p.env.Metrics.ShareDropped.Add(o.Dropped)
+	p.env.Metrics.ShareDeadLetters.Add(o.DeadLettersWritten)
 	if report {
 		p.env.Logger.Warn("a share group has given up a record that no member has accepted within share.delivery.count.limit",
 			"offset", o.FirstDropped, "total", dropped)
@@ -145,7 +169,11 @@ func (p *Partition) expire() {
 		p.mu.Unlock()
 		return
 	}
-	o := p.state.Expire(p.clock(time.Now()))
+	o := p.state.Expire(p.clock(time.Now()), func(h sharestate.Holder) {
+		if m := p.members[h]; m != nil {
+			m.Stalled.Store(true)
+		}
+	})
 	p.expiresAt = 0
 	if at, locked := p.state.NextExpiry(); locked {
 		p.expireByLocked(at)

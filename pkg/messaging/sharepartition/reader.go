@@ -55,8 +55,12 @@ func (r *reader) read(log *offsetlog.Log, offset int64, f *Fetch) (got offsetlog
 	if ok {
 		return got, nil
 	}
+	return readLog(log, from, size, f.Committed)
+}
+
+func readLog(log *offsetlog.Log, from offsetlog.Position, size int, committed bool) (got offsetlog.Fetched, err error) {
 	answered := make(chan struct{})
-	log.Read(from, size, f.Committed, func(read offsetlog.Fetched, failed error) {
+	log.Read(from, size, committed, func(read offsetlog.Fetched, failed error) {
 		got, err = read, failed
 		close(answered)
 	})

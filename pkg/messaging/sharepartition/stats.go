@@ -20,6 +20,7 @@ type meters struct {
 type counters struct {
 	meters
 	rejected, dropped int64
+	deadLetters       int64
 	reported          time.Time // when a dropped record was last logged
 }
 
@@ -46,6 +47,7 @@ func (c *counters) delivered(now time.Time, records, again, bytes int64, to *mem
 func (c *counters) settled(now time.Time, o sharestate.Outcome, by *member) (report bool) {
 	c.rejected += o.Rejected
 	c.dropped += o.Dropped
+	c.deadLetters += o.DeadLettersWritten
 	if n := o.Accepted + o.Rejected; n > 0 {
 		c.countAcked(now, n)
 		if by != nil {
@@ -90,11 +92,15 @@ func (p *Partition) Describe(st *topicstats.Subscription, now time.Time, o topic
 		})
 	}
 	st.Type, st.ConsumerCount, st.Delivery = "Shared", len(p.members), p.counts.stats(now, p.env.Metrics, allHeld)
-	st.MsgInReplay = int(p.state.Unfinished() - allHeld)
 	st.ShareGroup = p.figuresLocked()
-	st.BlockedOn = topicstats.ReasonShareMembers
-	if len(p.members) == 0 {
+	st.MsgInReplay = int(p.state.Unfinished() - allHeld - st.ShareGroup.DeadLettersWaiting)
+	switch {
+	case st.ShareGroup.DeadLetterError != "":
+		st.BlockedOn = topicstats.ReasonDeadLetterTopic
+	case len(p.members) == 0:
 		st.BlockedOn = topicstats.ReasonNoConsumers
+	default:
+		st.BlockedOn = topicstats.ReasonShareMembers
 	}
 }
 
@@ -106,7 +112,13 @@ func (p *Partition) Figures() *topicstats.ShareGroup {
 }
 
 func (p *Partition) figuresLocked() *topicstats.ShareGroup {
-	g := &topicstats.ShareGroup{Rejected: p.counts.rejected, Dropped: p.counts.dropped, Next: -1}
+	g := &topicstats.ShareGroup{
+		Rejected: p.counts.rejected, Dropped: p.counts.dropped, Next: -1,
+		DeadLetters: p.counts.deadLetters, DeadLettersWaiting: p.state.CountDeadLetters(),
+	}
+	if g.DeadLettersWaiting > 0 {
+		g.DeadLetterError = p.sendError
+	}
 	if p.source == fromState {
 		g.Unfinished, g.Next = p.state.Unfinished(), p.state.End()
 	}

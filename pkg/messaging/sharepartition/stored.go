@@ -20,6 +20,10 @@ const (
 	fromCursor source = 'c'
 )
 
+// withDeadLetters is added to the source of a note whose state has that version. Builds without dead-letter topics refuse such a
+// note, instead of delivering the records again or dropping them.
+const withDeadLetters source = 0x80
+
 // Cursor is where a subscription is, in offsets.
 type Cursor struct{ LogStart, Backlog int64 }
 
@@ -31,8 +35,12 @@ func New(env Env, notes []byte) (*Partition, error) {
 	}
 	for len(notes) > 0 {
 		var err error
-		p.source = source(notes[0])
-		p.state, notes, err = sharestate.Decode(notes[1:])
+		version := sharestate.Plain
+		if source(notes[0])&withDeadLetters != 0 {
+			version = sharestate.WithDeadLetters
+		}
+		p.source = source(notes[0]) &^ withDeadLetters
+		p.state, notes, err = sharestate.Decode(notes[1:], version)
 		if err != nil || p.source != fromState && p.source != fromCursor {
 			return nil, sharestate.ErrCorrupt
 		}
@@ -51,7 +59,11 @@ func (p *Partition) noteLocked() []byte {
 	if p.source == fromNothing {
 		return nil
 	}
-	return p.state.Append(append(make([]byte, 0, 32), byte(p.source)))
+	kind := p.source
+	if p.state.Version() == sharestate.WithDeadLetters {
+		kind |= withDeadLetters
+	}
+	return p.state.Append(append(make([]byte, 0, 32), byte(kind)))
 }
 
 // Mark says how far the cursor may move once a note is stored.

@@ -18,7 +18,7 @@ const maxPassed = 16 << 20
 // Fetch is one request of a member. It may go through several partitions.
 type Fetch struct {
 	sharestate.Claim
-	Lock      time.Duration
+	Rules
 	Committed bool // the isolation level is read_committed
 	MaxBytes  int  // the first batch is exempt
 	Bytes     int
@@ -28,14 +28,19 @@ type Fetch struct {
 // Full reports that the fetch takes no more.
 func (f *Fetch) Full() bool { return f.Claim.Full() || f.Bytes > 0 && f.Bytes >= f.MaxBytes }
 
-// Source is a partition's topic, as one connection reads it.
-type Source interface {
+// Log is a partition's topic, as one reader sees it.
+type Log interface {
 	Log() *offsetlog.Log
 	Judge(entry []byte, at ledger.Position) txnbuffer.Verdict
 	// BeginBatches precedes the calls of Convert for the entries of a read.
 	BeginBatches()
 	// Convert returns the batch for an entry of Pulsar's, which may be empty.
 	Convert(ctx context.Context, entry []byte) ([]byte, error)
+}
+
+// Source is a Log that a member's connection reads.
+type Source interface {
+	Log
 	// Pause returns how long the dispatch rate allows nothing.
 	Pause() time.Duration
 	Delivered(messages, bytes int64)
@@ -91,7 +96,7 @@ func (t *taking) next(first bool) (offset int64, wanted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if first {
-		t.moves = t.Partition.moves
+		t.moves, t.state.UsesDeadLetters = t.Partition.moves, t.DeadLetters
 	}
 	offset, wanted = t.state.Next(t.at, &t.Claim)
 	return offset, wanted && offset < limit && t.validLocked()
@@ -153,19 +158,13 @@ func (t *taking) takeEntries(ctx context.Context, read *offsetlog.Fetched) (err 
 
 // batchOf returns nothing for an entry that has no record for the member.
 func (t *taking) batchOf(ctx context.Context, entry *ledger.Entry) (ledger.Payload, error) {
-	switch verdict := t.from.Judge(entry.Payload.Data, entry.Position); {
-	case verdict == txnbuffer.Trimmed: // the next read tells what is left
+	batch, err := batchIn(ctx, t.from, entry, t.Committed)
+	if errors.Is(err, errTrimmed) {
 		t.ended = true
 		t.reader.forget()
 		return ledger.Payload{}, nil
-	case verdict == txnbuffer.Marker, verdict == txnbuffer.IsAborted && t.Committed:
-		return ledger.Payload{}, nil
 	}
-	if batch, ok := kafkabatch.Stored(entry.Payload.Data); ok {
-		return ledger.Payload{Data: batch, Owner: entry.Payload.Owner}, nil
-	}
-	batch, err := t.from.Convert(ctx, entry.Payload.Data)
-	return ledger.Payload{Data: batch}, err
+	return batch, err
 }
 
 // takeBatch reports whether the group has got to the end of the entry.

@@ -33,9 +33,13 @@ var (
 // Outcome counts what has become of records.
 type Outcome struct {
 	Accepted, Rejected, Released int64
-	// Dropped have had their last delivery without being accepted or rejected.
+	// Dropped have had their last delivery without being accepted or rejected, and get no dead letter.
 	Dropped      int64
 	FirstDropped int64
+	// DeadLetters have been rejected or have had their last delivery, and now wait for the dead-letter topic.
+	DeadLetters int64
+	// DeadLettersWritten have been finished because the dead-letter topic has them.
+	DeadLettersWritten int64
 }
 
 // Changed reports that there is something to store.
@@ -58,9 +62,10 @@ func (s *State) Acknowledge(h Holder, acks []Ack, until int64) (o Outcome, _ err
 			r.until = until
 			return true
 		case Release:
-			return o.release(r)
+			return s.release(r, &o)
 		case Reject:
 			o.Rejected += r.next - r.first
+			return s.keepAsDeadLetter(r, Rejected, &o)
 		default:
 			o.Accepted += r.next - r.first
 		}
@@ -114,28 +119,40 @@ func (s *State) mayAcknowledge(h Holder, sp span) (offset int64, ok bool) {
 	return at, at >= sp.next || sp.kind == Gap && sp.next <= s.end
 }
 
-// release ends a delivery, and reports whether another follows.
-func (o *Outcome) release(r *run) bool {
-	if r.last {
-		if o.Dropped == 0 {
-			o.FirstDropped = r.first
-		}
-		o.Dropped += r.next - r.first
-		return false
+// release ends a delivery, and reports whether the records stay unfinished.
+func (s *State) release(r *run, o *Outcome) bool {
+	if !r.last {
+		o.Released += r.next - r.first
+		r.condition = condition{deliveries: r.deliveries}
+		return true
 	}
-	o.Released += r.next - r.first
-	r.condition = condition{deliveries: r.deliveries}
-	return true
+	if s.keepAsDeadLetter(r, LimitReached, o) {
+		return true
+	}
+	o.drop(r)
+	return false
+}
+
+func (o *Outcome) drop(r *run) {
+	if o.Dropped == 0 {
+		o.FirstDropped = r.first
+	}
+	o.Dropped += r.next - r.first
 }
 
 func (s *State) releaseIf(ends func(*run) bool) (o Outcome) {
-	s.rewrite([]span{{next: s.end}}, func(r *run, _ span) bool { return r.holder == 0 || !ends(r) || o.release(r) })
+	s.rewrite([]span{{next: s.end}}, func(r *run, _ span) bool { return r.holder == 0 || !ends(r) || s.release(r, &o) })
 	return o
 }
 
-// Expire releases the records whose locks have expired.
-func (s *State) Expire(now int64) Outcome {
-	return s.releaseIf(func(r *run) bool { return r.until <= now })
+// Expire releases the records whose locks have expired, and calls expired with their holders, perhaps more than once with each.
+func (s *State) Expire(now int64, expired func(Holder)) Outcome {
+	return s.releaseIf(func(r *run) bool {
+		if r.until <= now {
+			expired(r.holder)
+		}
+		return r.until <= now
+	})
 }
 
 // NextExpiry returns when the first lock expires, or false if there is none.
@@ -148,10 +165,11 @@ func (s *State) NextExpiry() (at int64, ok bool) {
 	return at, ok
 }
 
-// Leave releases what a member holds. One that leaves in order may not have seen its records, so they all get another delivery.
-func (s *State) Leave(h Holder, inOrder bool) Outcome {
+// Leave releases what a member holds. The delivery counts even if the member leaves in order, because a worker that fails on a
+// record usually closes its consumer. If it is the broker that ends the session, a last delivery is made again.
+func (s *State) Leave(h Holder, byBroker bool) Outcome {
 	return s.releaseIf(func(r *run) bool {
-		if r.holder == h && r.last && inOrder {
+		if r.holder == h && r.last && byBroker {
 			r.last = false
 			r.deliveries--
 		}

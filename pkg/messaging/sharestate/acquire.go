@@ -1,5 +1,7 @@
 package sharestate
 
+import "math"
+
 // maxOvershoot is by how many records the rest of a batch may exceed Claim.MaxLocks. It bounds the size of a state.
 const maxOvershoot = 1 << 16
 
@@ -11,18 +13,32 @@ type Claim struct {
 	Strict        bool  // MaxRecords also cuts a batch
 	MaxLocks      int64 // bounds the unfinished records of a partition
 	DeliveryLimit int16
+	// Isolated makes the claim take one record that needs isolation, and nothing else. Other claims pass over such records. The
+	// caller makes sure that the member has no other record for as long as it holds this one.
+	Isolated bool
+	// Stalled says that the member may hang, and never look at what its client fetches. No delivery to it is a record's last.
+	Stalled bool
 
 	Records int64
 	Again   int64 // of them, those that have been delivered before
-	alone   bool
 }
 
 // Full reports that the claim takes no further batch.
-func (c *Claim) Full() bool { return c.alone || c.Records >= c.MaxRecords }
+func (c *Claim) Full() bool { return c.Records >= c.MaxRecords || c.Isolated && c.Records > 0 }
 
-func (c *Claim) isLast(r *run) bool { return r.deliveries+1 >= c.DeliveryLimit }
+// needsIsolation is true for the last two deliveries of a record, unless that includes its first. One would not be enough: a client
+// that fetches ahead can get a record just before its application closes it for another reason.
+func (r *run) needsIsolation(limit int16) bool { return r.deliveries >= max(1, limit-2) }
 
-func (c *Claim) mayTake(r *run) bool { return r.holder == 0 && (c.Records == 0 || !c.isLast(r)) }
+func (c *Claim) mayTake(r *run) bool {
+	return r.available() && r.needsIsolation(c.DeliveryLimit) == c.Isolated
+}
+
+// NeedsIsolation reports whether a record is available that only an isolated claim takes.
+func (s *State) NeedsIsolation(deliveryLimit int16) bool {
+	_, found := s.Next(0, &Claim{DeliveryLimit: deliveryLimit, Isolated: true})
+	return found
+}
 
 // Acquired is records that a member has got.
 type Acquired struct {
@@ -38,7 +54,7 @@ func (s *State) Next(from int64, c *Claim) (offset int64, ok bool) {
 			return max(from, rest[i].first), true
 		}
 	}
-	return s.end, s.unfinished < c.MaxLocks
+	return s.end, !c.Isolated && s.unfinished < c.MaxLocks
 }
 
 // Acquire locks what it can of the records from first to before next, which belong to one batch, and appends them to got. begun
@@ -48,7 +64,7 @@ func (s *State) Acquire(first, next int64, begun bool, c *Claim, got []Acquired)
 	got = s.acquireAgain(first, next, begun, c, got)
 	begun = begun || c.Records > before
 	n := min(next-s.end, c.room(begun), c.MaxLocks+maxOvershoot-s.unfinished)
-	if n > 0 && first <= s.end && (begun || s.unfinished < c.MaxLocks) {
+	if n > 0 && !c.Isolated && first <= s.end && (begun || s.unfinished < c.MaxLocks) {
 		s.add(run{s.end, s.end + n, condition{holder: c.Holder, until: c.Until, deliveries: 1}})
 		got = c.count(got, Acquired{s.end, s.end + n - 1, 1})
 		s.end += n
@@ -69,26 +85,29 @@ func (s *State) acquireAgain(first, next int64, begun bool, c *Claim, got []Acqu
 		}
 		from := max(first, r.first)
 		n := min(min(next, r.next)-from, room)
-		if c.isLast(&r) {
-			n, c.alone = 1, true
-		}
 		taken = append(taken, span{first: from, next: from + n})
-		got = c.count(got, Acquired{from, from + n - 1, r.deliveries + 1})
+		got = c.count(got, Acquired{from, from + n - 1, r.nextDelivery()})
 		c.Again += n
 	}
 	if len(taken) > 0 {
 		s.rewrite(taken, func(r *run, _ span) bool {
-			r.condition = condition{holder: c.Holder, until: c.Until, deliveries: r.deliveries + 1, last: c.isLast(r)}
+			n := r.nextDelivery()
+			r.condition = condition{holder: c.Holder, until: c.Until, deliveries: n, last: n >= c.DeliveryLimit && !c.Stalled}
 			return true
 		})
 	}
 	return got
 }
 
+// nextDelivery stops counting at the largest number that Decode accepts. Only stalled members take a record beyond its limit.
+func (r *run) nextDelivery() int16 { return min(r.deliveries+1, math.MaxInt16-1) }
+
 // room returns how many more records of a batch the claim takes.
 func (c *Claim) room(begun bool) int64 {
 	switch {
-	case c.alone, c.Full() && (c.Strict || !begun):
+	case c.Isolated:
+		return 1 - c.Records
+	case c.Full() && (c.Strict || !begun):
 		return 0
 	case c.Strict:
 		return c.MaxRecords - c.Records

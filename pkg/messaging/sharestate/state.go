@@ -10,6 +10,9 @@ type Holder uint64
 
 // State is a share group's part in a partition. The zero State has delivered nothing, and begins at offset 0.
 type State struct {
+	// UsesDeadLetters says that a record which is given up stays unfinished until FinishDeadLetters. It is not stored.
+	UsesDeadLetters bool
+
 	end        int64
 	runs       []run // the unfinished records before end, in order
 	unfinished int64
@@ -26,8 +29,11 @@ type condition struct {
 	holder     Holder
 	until      int64 // when the lock expires
 	deliveries int16
-	last       bool // no delivery follows the present one
+	last       bool  // no delivery follows the present one
+	cause      Cause // not 0: the record waits to be written to the dead-letter topic
 }
+
+func (c *condition) available() bool { return c.holder == 0 && c.cause == 0 }
 
 // At returns a state that has finished everything before an offset.
 func At(offset int64) State { return State{end: offset} }
@@ -43,7 +49,7 @@ func (s *State) Start() int64 {
 // End returns the first offset from which on nothing has been delivered.
 func (s *State) End() int64 { return s.end }
 
-// Unfinished counts the records before End that are acquired or available.
+// Unfinished counts the records before End that are acquired, available, or wait for the dead-letter topic.
 func (s *State) Unfinished() int64 { return s.unfinished }
 
 // Held counts the records of each holder.
@@ -62,14 +68,14 @@ func (s *State) Holds(h Holder) bool {
 	return slices.ContainsFunc(s.runs, func(r run) bool { return r.holder == h })
 }
 
-// Pass finishes the offsets from first to before next, which have no record. It leaves those alone that somebody holds. first
+// Pass finishes the offsets from first to before next, which have no record. It changes only those that are available. first
 // must not lie beyond End.
 func (s *State) Pass(first, next int64) {
 	if first >= next {
 		return
 	}
 	if s.overlaps(first, next) {
-		s.rewrite([]span{{first: first, next: next}}, func(r *run, _ span) bool { return r.holder != 0 })
+		s.rewrite([]span{{first: first, next: next}}, func(r *run, _ span) bool { return !r.available() })
 	}
 	s.end = max(s.end, next)
 }
@@ -78,6 +84,19 @@ func (s *State) Pass(first, next int64) {
 func (s *State) Skip(before int64) {
 	s.rewrite([]span{{next: before}}, func(*run, span) bool { return false })
 	s.end = max(s.end, before)
+}
+
+// AfterUnfinished returns the offset after the first n unfinished records from an offset on. If there are fewer before End, it
+// returns where the records begin that have never been delivered, and how many of the n are left.
+func (s *State) AfterUnfinished(from, n int64) (offset, left int64) {
+	for _, r := range s.from(from) {
+		first := max(from, r.first)
+		if n <= r.next-first {
+			return first + n, 0
+		}
+		n -= r.next - first
+	}
+	return max(from, s.end), n
 }
 
 // from returns the runs that have records at or after an offset.

@@ -15,9 +15,11 @@ type record struct {
 	holder     Holder
 	until      int64
 	deliveries int16
+	last       bool
+	cause      Cause
 }
 
-const limit, maxLocks, batchSize = 3, 20, 7
+const limit, maxLocks, batchSize = 4, 20, 7
 
 type trial struct {
 	*testing.T
@@ -25,12 +27,16 @@ type trial struct {
 	state   State
 	records []record // up to the end
 	now     int64
+
+	deadLetters bool
 }
 
 func TestStateAgreesWithAModelOfSingleRecords(t *testing.T) {
 	for seed := range seeds.Each(200) {
 		tr := &trial{T: t, Rand: rand.New(rand.NewPCG(uint64(seed), 1))}
+		tr.deadLetters = seed%2 == 0
 		for range 300 {
+			tr.state.UsesDeadLetters = tr.deadLetters
 			tr.step(Holder(1 + tr.IntN(3)))
 			tr.compare()
 		}
@@ -38,30 +44,58 @@ func TestStateAgreesWithAModelOfSingleRecords(t *testing.T) {
 }
 
 func (tr *trial) step(h Holder) {
-	switch n := tr.IntN(20); {
+	switch n := tr.IntN(22); {
 	case n < 8:
 		tr.fetch(h)
 	case n < 16:
 		tr.acknowledge(h)
 	case n < 17:
 		tr.now += 5
-		tr.released(tr.state.Expire(tr.now), func(r *record) bool { return r.until <= tr.now })
+		tr.released(tr.state.Expire(tr.now, func(Holder) {}), func(r *record) bool { return r.until <= tr.now })
 	case n < 18:
 		tr.released(tr.state.Leave(h, false), func(r *record) bool { return r.holder == h })
 	case n < 19:
 		for i := range tr.records {
-			if r := &tr.records[i]; r.holder == h && r.deliveries == limit {
-				r.deliveries--
+			if r := &tr.records[i]; r.holder == h && r.last {
+				r.deliveries, r.last = r.deliveries-1, false
 			}
 		}
 		tr.released(tr.state.Leave(h, true), func(r *record) bool { return r.holder == h })
+	case n < 21:
+		tr.sendDeadLetters()
 	default:
 		tr.reload()
 	}
 }
 
+func (tr *trial) sendDeadLetters() {
+	var offsets []int64
+	for _, l := range tr.state.DeadLetters(tr.Int64N(int64(len(tr.records)+1)), 3) {
+		r := &tr.records[l.Offset]
+		if r.cause != l.Cause || r.deliveries != l.Deliveries {
+			tr.Fatalf("%+v is the dead letter of %+v", l, *r)
+		}
+		offsets = append(offsets, l.Offset)
+		*r = record{finished: true, deliveries: r.deliveries}
+	}
+	if o := tr.state.FinishDeadLetters(offsets, true); o.DeadLettersWritten != int64(len(offsets)) {
+		tr.Fatalf("%+v for %v", o, offsets)
+	}
+}
+
+// endDelivery returns a record after a delivery that has not finished it. Without a cause, another follows.
+func (tr *trial) endDelivery(r *record, cause Cause) record {
+	if cause == 0 && r.last {
+		cause = LimitReached
+	}
+	if tr.deadLetters {
+		return record{deliveries: r.deliveries, cause: cause}
+	}
+	return record{deliveries: r.deliveries, finished: cause != 0}
+}
+
 func (tr *trial) reload() {
-	state, rest, err := Decode(append(tr.state.Append(nil), 9))
+	state, rest, err := Decode(append(tr.state.Append(nil), 9), tr.state.Version())
 	if err != nil || len(rest) != 1 {
 		tr.Fatal(err, rest)
 	}
@@ -76,6 +110,7 @@ func (tr *trial) reload() {
 func (tr *trial) fetch(h Holder) {
 	c := Claim{
 		Holder: h, Until: tr.now + 10, MaxRecords: 1 + tr.Int64N(12), Strict: tr.IntN(2) == 0, MaxLocks: maxLocks, DeliveryLimit: limit,
+		Isolated: tr.IntN(2) == 0, Stalled: tr.IntN(10) == 0,
 	}
 	var got []Acquired
 	offset, room := tr.state.Next(0, &c)
@@ -85,23 +120,22 @@ func (tr *trial) fetch(h Holder) {
 		got = tr.state.Acquire(first, first+batchSize, false, &c, got)
 		offset = first + batchSize
 	}
-	var count, last int64
+	var count int64
 	for _, a := range got {
 		for offset := a.First; offset <= a.Last; offset++ {
 			if offset == int64(len(tr.records)) {
 				tr.records = append(tr.records, record{})
 			}
 			r := &tr.records[offset]
-			if r.finished || r.holder != 0 || a.Deliveries != r.deliveries+1 || a.Deliveries > limit {
+			if r.finished || r.holder != 0 || a.Deliveries != r.deliveries+1 || r.cause != 0 || c.Isolated != (a.Deliveries >= limit-1) {
 				tr.Fatalf("offset %d is %+v, and is acquired as %+v", offset, *r, a)
 			}
-			*r = record{holder: h, until: c.Until, deliveries: a.Deliveries}
+			*r = record{holder: h, until: c.Until, deliveries: a.Deliveries, last: a.Deliveries >= limit && !c.Stalled}
 			count++
-			last += int64(a.Deliveries / limit)
 		}
 	}
 	tooMany := count > c.MaxRecords && c.Strict || count >= c.MaxRecords+batchSize || tr.state.Unfinished() >= maxLocks+batchSize
-	if count != c.Records || tooMany || wanted != (count > 0) || last > 0 && count > 1 {
+	if count != c.Records || tooMany || wanted != (count > 0) || c.Isolated && count > 1 {
 		tr.Fatalf("the claim %+v has got %v", c, got)
 	}
 }
@@ -131,8 +165,12 @@ func (tr *trial) acknowledge(h Holder) {
 			case foreign:
 			case kind == Renew:
 				r.until = tr.now + 10
+			case kind == Reject:
+				*r = tr.endDelivery(r, Rejected)
+			case kind == Release:
+				*r = tr.endDelivery(r, 0)
 			default:
-				*r = record{finished: kind != Release || r.deliveries == limit, deliveries: r.deliveries}
+				*r = record{finished: true, deliveries: r.deliveries}
 			}
 		}
 	}
@@ -145,10 +183,12 @@ func (tr *trial) released(got Outcome, ends func(*record) bool) {
 		if r.holder == 0 || !ends(r) {
 			continue
 		}
-		*r = record{finished: r.deliveries == limit, deliveries: r.deliveries}
-		if r.finished {
+		switch *r = tr.endDelivery(r, 0); {
+		case r.finished:
 			want.Dropped, want.FirstDropped = want.Dropped+1, int64(i)
-		} else {
+		case r.cause != 0:
+			want.DeadLetters++
+		default:
 			want.Released++
 		}
 	}
@@ -162,7 +202,7 @@ func (tr *trial) compare() {
 	for i, want := range tr.records {
 		got := record{finished: true, deliveries: want.deliveries}
 		if rest := tr.state.from(int64(i)); len(rest) > 0 && rest[0].first <= int64(i) {
-			got = record{holder: rest[0].holder, until: rest[0].until, deliveries: rest[0].deliveries}
+			got = record{false, rest[0].holder, rest[0].until, rest[0].deliveries, rest[0].last, rest[0].cause}
 			unfinished++
 		}
 		if got != want {
@@ -201,7 +241,7 @@ func TestDecodeRefusesWhatIsCutShort(t *testing.T) {
 	s.Acquire(1000, 1300, false, &Claim{Holder: 1, MaxRecords: 1, MaxLocks: 1, DeliveryLimit: 5}, nil)
 	for b := s.Append(nil); len(b) > 0; {
 		b = b[:len(b)-1]
-		if _, _, err := Decode(b); err == nil {
+		if _, _, err := Decode(b, Plain); err == nil {
 			t.Errorf("%x was read", b)
 		}
 	}

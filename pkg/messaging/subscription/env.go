@@ -46,17 +46,18 @@ type Log interface {
 
 // Env is shared by the subscriptions of a topic, across their executors. Only its atomic fields change.
 type Env struct {
-	Topic         Topic
-	Offsets       Offsets
-	TopicName     string
-	Partition     int // -1: the topic is no partition
-	Log           Log // nil: the topic is not persistent
-	LastConfirmed func() ledger.Position
-	NewName       func() string // for a consumer that gives none
-	Unacked       *UnackedLimit // nil: the broker has no limit
-	Verify        txn.Verifier  // nil: there are no transactions
-	Metrics       *topicstats.Metrics
-	Logger        *slog.Logger
+	Topic           Topic
+	Offsets         Offsets
+	TopicName       string
+	Partition       int // -1: the topic is no partition
+	Log             Log // nil: the topic is not persistent
+	LastConfirmed   func() ledger.Position
+	NewName         func() string // for a consumer that gives none
+	Unacked         *UnackedLimit // nil: the broker has no limit
+	Verify          txn.Verifier  // nil: there are no transactions
+	SendDeadLetters DeadLetterSender
+	Metrics         *topicstats.Metrics
+	Logger          *slog.Logger
 
 	DispatchRate atomic.Pointer[ratelimit.Limit] // of all subscriptions together; nil: no limit
 	Out          topicstats.Traffic              // includes subscriptions that are gone

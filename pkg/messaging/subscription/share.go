@@ -29,6 +29,9 @@ type Offsets interface {
 	FindCursor(mark ledger.Position, done func(sharepartition.Cursor, error))
 }
 
+// DeadLetterSender is sharepartition.Env.SendDeadLetters for the share groups of a topic. Any goroutine calls it.
+type DeadLetterSender func(group string, p *sharepartition.Partition)
+
 // shareCursor stores a share group's state in the cursor's notes, and moves the cursor up to the group's start. Such a
 // subscription has no consumers of Pulsar's, and its dispatcher rests. It runs on the subscription's executor.
 type shareCursor struct {
@@ -44,8 +47,9 @@ func (s *Subscription) openShare() error {
 	c := &shareCursor{sub: s, marked: sharepartition.Mark{Start: -1}, interval: markInterval}
 	var err error
 	c.partition, err = sharepartition.New(sharepartition.Env{
-		Store:      func(done func(error)) { s.exec.PostFunc(func() { c.store(done) }) },
-		FindCursor: c.findCursor, Metrics: s.metrics, Logger: s.log,
+		Store:           func(done func(error)) { s.exec.PostFunc(func() { c.store(done) }) },
+		SendDeadLetters: func() { s.env.SendDeadLetters(s.name, c.partition) },
+		FindCursor:      c.findCursor, Metrics: s.metrics, Logger: s.log,
 	}, s.managed.Notes())
 	if err != nil {
 		return fmt.Errorf("%w: %w", logerror.ErrCorrupt, err)
@@ -53,6 +57,7 @@ func (s *Subscription) openShare() error {
 	s.managed.RestateNotes(c.partition.Note)
 	s.share = c
 	c.pause() // the last owner may have ended before its cursor had followed
+	c.partition.StartDeadLetters()
 	return nil
 }
 

@@ -18,6 +18,8 @@ type BacklogRules struct {
 
 	// KafkaRetention says that the topic has Kafka's own retention or compaction. As in Kafka, those do not wait for groups.
 	KafkaRetention bool
+	// RetentionOverShares says that retention also deletes what share groups have not finished. It is checked as often as quotas.
+	RetentionOverShares bool
 
 	// The longest interval between two checks of each rule; -1: no checks.
 	TTLCheck, SubscriptionCheck, QuotaCheck time.Duration
@@ -51,7 +53,7 @@ type BacklogMonitor struct {
 // periodicChecks are the timers that enforce one set of rules.
 type periodicChecks struct {
 	rules  BacklogRules
-	timers [3]*executor.Timer
+	timers [4]*executor.Timer
 }
 
 // schedule starts or stops the checks after a change of the rules or of the topic's state. New rules are checked at once.
@@ -68,7 +70,7 @@ func (b *BacklogMonitor) schedule() {
 		}
 		b.checks = nil
 	}
-	if !b.running() || b.managed == nil || r.TTL <= 0 && r.SubscriptionExpiration <= 0 && !r.hasQuota() {
+	if !b.running() || b.managed == nil || r.TTL <= 0 && r.SubscriptionExpiration <= 0 && !r.hasQuota() && !r.RetentionOverShares {
 		return
 	}
 	c := &periodicChecks{rules: r}
@@ -77,6 +79,9 @@ func (b *BacklogMonitor) schedule() {
 	b.repeat(&c.timers[1], min(r.SubscriptionExpiration/4, r.SubscriptionCheck), b.checkSubscriptions)
 	if r.hasQuota() {
 		b.repeat(&c.timers[2], r.QuotaCheck, b.CheckQuotas)
+	}
+	if r.RetentionOverShares {
+		b.repeat(&c.timers[3], r.QuotaCheck, b.expireShares)
 	}
 }
 

@@ -174,5 +174,7 @@ func (t *Topic) addShareLag(st *topicstats.Subscription) {
 	st.MsgBacklogNoDelayed = st.MsgBacklog
 	if st.MsgBacklog == 0 {
 		st.BlockedOn, st.WhyIdle, st.Stalled = "", "", 0
+		return
 	}
+	st.ShareGroup.BytesBeyondRetention = t.bytesBeyondRetention(st.BacklogSize)
 }

@@ -23,6 +23,7 @@ func (t *Topic) setUpSubscriptionEnv() {
 	env.NewName = t.env.Names.Next
 	env.Unacked = t.env.Unacked
 	env.Verify = t.env.Verify
+	env.SendDeadLetters = t.env.SendDeadLetters
 	env.Metrics = t.env.Metrics
 	env.Logger = t.env.Logger
 	if t.managed != nil {

@@ -63,6 +63,9 @@ type SubscriptionSummary struct {
 	OldestStored int64 `json:"oldestStored,omitempty"`
 	// ShareLag is nil unless the subscription is a share group's. It counts records.
 	ShareLag *int64 `json:"shareLag,omitempty"`
+	// These are as in topicstats.ShareGroup.
+	DeadLettersWaiting   int64 `json:"deadLettersWaiting,omitempty"`
+	BytesBeyondRetention int64 `json:"bytesBeyondRetention,omitempty"`
 
 	share      *topicstats.ShareGroup
 	first      ledger.Position
@@ -97,7 +100,7 @@ func (t *Topic) Enforce(done func(error)) {
 		return
 	}
 	b, uses := &t.backlog, t.usage.count
-	steps := []func(func(error)){b.expireSubscriptions, b.CheckQuotas, t.Trim}
+	steps := []func(func(error)){b.expireSubscriptions, b.CheckQuotas, b.expireShares, t.Trim}
 	if b.rules.TTL > 0 {
 		steps = slices.Insert(steps, 1, b.checkTTL)
 	}
@@ -197,6 +200,10 @@ func (t *Topic) storeSummary() {
 		}
 		if sub.share != nil {
 			sub.ShareLag = new(sub.share.Lag(t.endOfMessages(), sub.Backlog, t.gaps()))
+			sub.DeadLettersWaiting = sub.share.DeadLettersWaiting
+		}
+		if sub.share != nil && *sub.ShareLag > 0 {
+			sub.BytesBeyondRetention = t.bytesBeyondRetention(sub.BacklogBytes)
 		}
 		s.Subscriptions[name] = sub
 		cluster, _ := naming.ClusterOfSubscription(name)

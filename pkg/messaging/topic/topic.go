@@ -37,6 +37,8 @@ type Env struct {
 	Verify txn.Verifier
 	// Groups are those of Kafka's that read the topic; nil: there are none.
 	Groups KafkaGroups
+	// SendDeadLetters is needed if a share group has a dead-letter topic.
+	SendDeadLetters subscription.DeadLetterSender
 
 	// Lost is called on the topic's executor, once at most, when another owner has taken the topic or its log has failed.
 	// Its producers and consumers have been closed; the broker forgets the topic.

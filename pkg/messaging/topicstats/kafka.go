@@ -88,8 +88,14 @@ func fetcherSerial(topic, fetcher uint64) uint64 { return 1<<63 | topic<<24 | fe
 // ShareGroup is what only the subscription of one of Kafka's share groups has. It counts since the topic was opened.
 type ShareGroup struct {
 	Rejected int64 `json:"rejected"`
-	// Dropped are the records that the group has given up at its limit of deliveries.
+	// Dropped are the records that the group has given up at its limit of deliveries, without a dead letter.
 	Dropped int64 `json:"dropped"`
+	// DeadLetters have been written to the dead-letter topic. DeadLetterError says why those that wait for it have not.
+	DeadLetters        int64  `json:"deadLetters"`
+	DeadLettersWaiting int64  `json:"deadLettersWaiting"`
+	DeadLetterError    string `json:"deadLetterError,omitempty"`
+	// BytesBeyondRetention is the part of the backlog that the topic's retention would have deleted.
+	BytesBeyondRetention int64 `json:"bytesBeyondRetention"`
 
 	Next       int64 `json:"-"` // the first offset that has never been delivered; -1: not known
 	Unfinished int64 `json:"-"` // before that
@@ -109,5 +115,10 @@ func (g *ShareGroup) plus(o *ShareGroup) *ShareGroup {
 	if g == nil || o == nil {
 		return cmp.Or(g, o)
 	}
-	return &ShareGroup{Rejected: g.Rejected + o.Rejected, Dropped: g.Dropped + o.Dropped, Next: -1}
+	return &ShareGroup{
+		Rejected: g.Rejected + o.Rejected, Dropped: g.Dropped + o.Dropped, Next: -1,
+		DeadLetters: g.DeadLetters + o.DeadLetters, DeadLettersWaiting: g.DeadLettersWaiting + o.DeadLettersWaiting,
+		DeadLetterError:      cmp.Or(g.DeadLetterError, o.DeadLetterError),
+		BytesBeyondRetention: g.BytesBeyondRetention + o.BytesBeyondRetention,
+	}
 }

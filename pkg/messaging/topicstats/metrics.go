@@ -14,11 +14,12 @@ import (
 
 // Metrics count for all topics of a broker, closed ones included.
 type Metrics struct {
-	In, Out        Traffic
-	Searched       Traffic // entries read to find a time
-	Acked          atomic.Int64
-	ShareDropped   atomic.Int64 // see ShareGroup.Dropped
-	PublishLatency series.Summary
+	In, Out          Traffic
+	Searched         Traffic // entries read to find a time
+	Acked            atomic.Int64
+	ShareDropped     atomic.Int64 // see ShareGroup.Dropped
+	ShareDeadLetters atomic.Int64 // see ShareGroup.DeadLetters
+	PublishLatency   series.Summary
 
 	// OldestReads has, for each executor, the queue in which its subscriptions wait to read the age of their backlogs.
 	OldestReads sync.Map

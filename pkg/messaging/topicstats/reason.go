@@ -24,6 +24,7 @@ const (
 	ReasonDelayed             Reason = "delayed"
 	ReasonUnacked             Reason = "unacknowledged"
 	ReasonShareMembers        Reason = "shareGroupMembers"
+	ReasonDeadLetterTopic     Reason = "deadLetterTopic"
 )
 
 // Text is the reason in words.
@@ -48,5 +49,6 @@ func (r Reason) Text() string {
 		ReasonDelayed:             "messages wait for their time of delivery",
 		ReasonUnacked:             "all messages are delivered and not acknowledged",
 		ReasonShareMembers:        "the members of the share group have yet to fetch or acknowledge the records",
+		ReasonDeadLetterTopic:     "records that the share group has given up cannot be written to its dead-letter topic",
 	}[r]
 }

@@ -45,6 +45,17 @@ type SubscriptionStats struct {
 	WhyIdle            string            `json:"whyIdle,omitempty"`
 	Consumers          []ClientStats     `json:"consumers"`
 	Properties         map[string]string `json:"subscriptionProperties"`
+	ShareGroup         *ShareGroupStats  `json:"shareGroup,omitempty"` // nil unless it is that of one of Kafka's share groups
+}
+
+// ShareGroupStats are what only the subscription of a share group has. Its backlog counts records.
+type ShareGroupStats struct {
+	Rejected             int64  `json:"rejected"`
+	Dropped              int64  `json:"dropped"`
+	DeadLetters          int64  `json:"deadLetters"`
+	DeadLettersWaiting   int64  `json:"deadLettersWaiting"`
+	DeadLetterError      string `json:"deadLetterError,omitempty"`
+	BytesBeyondRetention int64  `json:"bytesBeyondRetention"`
 }
 
 // IsKafkaGroup reports whether these are the offsets of a Kafka group, on which no route for subscriptions acts.

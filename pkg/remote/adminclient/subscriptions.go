@@ -48,7 +48,8 @@ func (c *Client) Reset(ctx context.Context, t naming.TopicName, subscription str
 	return c.Do(ctx, http.MethodPost, subscriptionPath(t, subscription)+"/resetcursor", at, nil)
 }
 
-// Skip acknowledges the first entries of the backlog of a topic without partitions, or of one partition.
+// Skip acknowledges the first entries of the backlog of a topic without partitions, or of one partition. For a share
+// group, it counts records.
 func (c *Client) Skip(ctx context.Context, t naming.TopicName, subscription string, entries int64) error {
 	return c.Do(ctx, http.MethodPost, fmt.Sprint(subscriptionPath(t, subscription), "/skip/", entries), nil, nil)
 }

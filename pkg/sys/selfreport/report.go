@@ -109,6 +109,16 @@ type Namespace struct {
 	Unlimited Sample `json:"unlimited"`
 	// Unkept are those that have neither a subscription nor a policy that keeps messages.
 	Unkept Sample `json:"unkept"`
+	// ShareGroups are the first of those that keep records beyond the retention, or cannot write their dead letters.
+	ShareGroups []ShareGroup `json:"shareGroups,omitempty"`
+}
+
+// ShareGroup is one of Kafka's share groups in one topic.
+type ShareGroup struct {
+	Topic                string `json:"topic"`
+	Group                string `json:"group"`
+	BytesBeyondRetention int64  `json:"bytesBeyondRetention,omitempty"`
+	DeadLetterError      string `json:"deadLetterError,omitempty"`
 }
 
 // Sample counts topics, and names the first.

@@ -19,6 +19,31 @@ tests:
               description: Offloading, backups and readers of old messages wait for it. The broker's log has its answers.
       - {alertname: GemingaObjectStoreFailing, eval_time: 45m}
 
+  - name: one share group holds back retention and cannot write dead letters, and another does each for a few minutes
+    interval: 1m
+    input_series:
+      - {series: 'geminga_broker_kafka_share_beyond_retention_bytes{pulsar_topic="t", messaging_consumer_group_name="old"}', values: 16777216x40 0x20}
+      - {series: 'geminga_broker_kafka_share_beyond_retention_bytes{pulsar_topic="t", messaging_consumer_group_name="busy"}', values: 0x30 1024x5 0x25}
+      - {series: 'geminga_broker_kafka_share_dead_letters_waiting{pulsar_topic="t", messaging_consumer_group_name="old"}', values: 3x40 0x20}
+      - {series: 'geminga_broker_kafka_share_dead_letters_waiting{pulsar_topic="t", messaging_consumer_group_name="busy"}', values: 0x30 9x5 0x25}
+    alert_rule_test:
+      - alertname: GemingaShareGroupHoldsBackRetention
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, pulsar_topic: t, messaging_consumer_group_name: old}
+            exp_annotations:
+              summary: The share group old keeps 16MiB of t beyond its retention
+              description: Start its workers, delete the group, or set geminga.retention.overrides.share.groups=true on the topic.
+      - alertname: GemingaDeadLettersWaiting
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, pulsar_topic: t, messaging_consumer_group_name: old}
+            exp_annotations:
+              summary: The share group old cannot write the dead letters of t
+              description: The group stops when too many wait. geminga subscriptions show says why.
+      - {alertname: GemingaShareGroupHoldsBackRetention, eval_time: 50m}
+      - {alertname: GemingaDeadLettersWaiting, eval_time: 50m}
+
   - name: one broker cannot offload for an hour and a half, and another fails once
     interval: 1m
     input_series:

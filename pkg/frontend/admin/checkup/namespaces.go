@@ -33,7 +33,23 @@ func (from *Sources) namespaces(ctx context.Context) (all []selfreport.Namespace
 			addTopic(&all[i], name, readers, new(policies.OfTopic(name)))
 		}
 	}
+	for name, group := range topics.ShareGroups() {
+		if i, known := index[name.NamespaceName()]; known {
+			addShareGroup(&all[i], name, group)
+		}
+	}
 	return all, nil
+}
+
+// maxShareGroups bounds those that a namespace names.
+const maxShareGroups = 100
+
+func addShareGroup(ns *selfreport.Namespace, name naming.TopicName, s inventory.Subscription) {
+	if (s.BytesBeyondRetention > 0 || s.DeadLetterError != "") && len(ns.ShareGroups) < maxShareGroups {
+		ns.ShareGroups = append(ns.ShareGroups, selfreport.ShareGroup{
+			Topic: name.String(), Group: s.Name, BytesBeyondRetention: s.BytesBeyondRetention, DeadLetterError: s.DeadLetterError,
+		})
+	}
 }
 
 func addTopic(ns *selfreport.Namespace, name naming.TopicName, readers inventory.Readers, p *policy.Policies) {

@@ -68,6 +68,9 @@ func (c *commitWatch) openPart(name string, st *topicstats.Topic, now time.Time)
 			Unacked:           of.UnackedMessages, Delayed: of.MsgDelayed, Consumers: of.ConsumerCount, MsgRateOut: of.MsgRateOut,
 			AckRate: of.MessageAckRate, State: Empty, ShareGroup: of.ShareGroup != nil,
 		}
+		if g := of.ShareGroup; g != nil {
+			s.ShareFigures = ShareFigures{g.BytesBeyondRetention, g.DeadLettersWaiting, g.DeadLetterError}
+		}
 		idle, moved := progressOf(of, now)
 		reason := of.BlockedOn
 		if of.IsGroup {
@@ -115,6 +118,7 @@ func closedPart(name string, summary *topic.Summary, groups []kafkareaders.Group
 		}
 		if of.ShareLag != nil {
 			s.ShareGroup, s.Backlog = true, *of.ShareLag
+			s.BytesBeyondRetention, s.DeadLettersWaiting = of.BytesBeyondRetention, of.DeadLettersWaiting
 		}
 		if s.Backlog > 0 {
 			s.State, s.Reason = Stuck, string(topicstats.ReasonNoConsumers)

@@ -34,7 +34,7 @@ const (
 // judge returns the state of a backlog that has not moved for idle.
 func judge(reason topicstats.Reason, idle time.Duration, movedLately bool) State {
 	switch {
-	case reason == topicstats.ReasonNoConsumers:
+	case reason == topicstats.ReasonNoConsumers, reason == topicstats.ReasonDeadLetterTopic:
 		return Stuck
 	case reason == topicstats.ReasonDelayed, reason == topicstats.ReasonRate:
 		return Waiting
@@ -56,6 +56,8 @@ func wordsOf(reason topicstats.Reason) words {
 			"Start a consumer with this subscription. If nobody needs it any more, delete it: it keeps its messages on the disks."},
 		topicstats.ReasonShareMembers: {"The members of the share group have yet to fetch or acknowledge the records.",
 			"If this lasts, look for members that hold records without acknowledging them, and for an open transaction."},
+		topicstats.ReasonDeadLetterTopic: {"Records that the share group has given up wait for its dead-letter topic.",
+			"Remove the cause, and they are written. To drop them, delete the group's config errors.deadletterqueue.topic.name."},
 		topicstats.ReasonStorage: {"The bookies do not give the next messages; the broker keeps trying.",
 			"Check that the bookies run and that every group has a leader."},
 		topicstats.ReasonObjectStore: {"The next messages are in an object store, which has not given them yet.",
@@ -106,11 +108,12 @@ func (s Subscription) explained() Subscription {
 		w = s.whileMoving(reason, w)
 	case s.State == Stuck && s.Type == typeKafka:
 		w.why = "The Kafka group has messages to read, and has committed nothing for at least " + inWords(s.IdleSeconds) + "."
-	case s.State == Stuck && reason != topicstats.ReasonNoConsumers:
+	case s.State == Stuck && reason != topicstats.ReasonNoConsumers && reason != topicstats.ReasonDeadLetterTopic:
 		w.why = strings.TrimSpace(w.why + " Nothing has been acknowledged for at least " + inWords(s.IdleSeconds) + ".")
 	case s.State == Waiting && reason != topicstats.ReasonRate && reason != topicstats.ReasonTransaction:
 		w.advice = ""
 	}
+	w = s.explain(w)
 	s.Why, s.Advice = cmp.Or(w.why, "Messages are being delivered."), w.advice
 	if s.Partition >= 0 {
 		s.Why = fmt.Sprintf("Partition %d: %s", s.Partition, s.Why)

@@ -101,6 +101,7 @@ type Subscription struct {
 	Transaction *topicstats.BlockingTransaction `json:"transaction,omitempty"` // that the reason is about
 	Group       *string                         `json:"group,omitempty"`       // the id of a Kafka group
 	ShareGroup  bool                            `json:"shareGroup,omitempty"`  // it is that of the Kafka share group with its name
+	ShareFigures
 	// the first of a Kafka group's Consumers; only in a Detail
 	Members []topicstats.GroupMember `json:"members,omitempty"`
 }
@@ -108,6 +109,7 @@ type Subscription struct {
 // merge adds the same subscription on another partition. The worst partition gives the reason.
 func (s *Subscription) merge(o *Subscription) {
 	s.ShareGroup = s.ShareGroup || o.ShareGroup
+	s.ShareFigures.add(o.ShareFigures)
 	switch {
 	case o.State == s.State && o.Reason == s.Reason:
 		s.Partition, s.IdleSeconds = -1, max(s.IdleSeconds, o.IdleSeconds)

@@ -2,6 +2,7 @@ package groupconfig
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -26,7 +27,15 @@ type Settings struct {
 	SessionTimeout, HeartbeatInterval time.Duration
 	DeliveryLimit, MaxLocks           int
 	Committed, Renews                 bool
+	DeadLetterTopic                   string // as a Kafka client names it; empty: none
+	CopiesRecords                     bool   // dead letters have the key, the value and the headers of their records
 }
+
+// The configs of the dead-letter topic.
+const (
+	DeadLetterTopic = "errors.deadletterqueue.topic.name"
+	CopyRecord      = "errors.deadletterqueue.copy.record.enable"
+)
 
 // The values of Settings.Back that are no duration.
 const (
@@ -41,6 +50,8 @@ type definition struct {
 }
 
 var definitionTable = []definition{
+	{CopyRecord, "false", kmsg.ConfigTypeBoolean, either("true", "false", func(s *Settings, first bool) { s.CopiesRecords = first })},
+	{DeadLetterTopic, "", kmsg.ConfigTypeString, setDeadLetterTopic},
 	{"share.auto.offset.reset", "latest", kmsg.ConfigTypeString, setReset},
 	{"share.delivery.count.limit", "5", kmsg.ConfigTypeInt, number(2, 30_000, func(s *Settings, n int) { s.DeliveryLimit = n })},
 	{"share.heartbeat.interval.ms", "5000", kmsg.ConfigTypeInt,
@@ -78,6 +89,14 @@ func either(first, second string, set func(*Settings, bool)) func(*Settings, str
 		set(s, strings.EqualFold(text, first))
 		return nil
 	}
+}
+
+func setDeadLetterTopic(s *Settings, text string) error {
+	if strings.HasPrefix(text, "__") {
+		return errors.New("must name a topic that does not begin with two underscores")
+	}
+	s.DeadLetterTopic = text
+	return nil
 }
 
 // byDuration has ISO 8601's days, hours, minutes and seconds. Together they cannot overflow a time.Duration.
@@ -119,14 +138,16 @@ func (c Configs) Settings() (s Settings, _ error) {
 	return s, nil
 }
 
-// Reset removes all.
-func (c Configs) Reset() { clear(c) }
+// Reset removes all configs.
+func (r *Record) Reset() { clear(r.Configs) }
 
-// Change sets or deletes one. Settings checks the value.
-func (c Configs) Change(op kmsg.IncrementalAlterConfigOp, name string, value *string) error {
+// Change sets or deletes a config. Settings checks the value.
+func (r *Record) Change(op kmsg.IncrementalAlterConfigOp, name string, value *string) error {
+	c := r.Configs
+	r.DeadLettersChanged = r.DeadLettersChanged || name == DeadLetterTopic || name == CopyRecord
 	switch {
 	case !slices.ContainsFunc(definitionTable, func(d definition) bool { return d.name == name }):
-		return fmt.Errorf("%w: groups have no config %.100q here; they have those that begin with share., and no dead-letter queue",
+		return fmt.Errorf("%w: groups have no config %.100q here; they have those that begin with share. or errors.deadletterqueue.",
 			topicconfig.ErrInvalid, name)
 	case op == kmsg.IncrementalAlterConfigOpDelete:
 		delete(c, name)

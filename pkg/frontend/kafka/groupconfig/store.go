@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"strings"
 	"sync"
 
@@ -22,8 +23,20 @@ type Record struct {
 	Configs Configs `json:"configs"`
 	// SetBy is the role that has set them while the group did not exist, unless it could have done that for any group of the name.
 	SetBy string `json:"setBy,omitempty"`
+	// DeadLetterWriter has last changed the configs of the dead-letter topic. Dead letters are read and written with its permissions.
+	DeadLetterWriter Writer `json:"deadLetterWriter,omitzero"`
+	// DeadLettersChanged says that Change has been called for one of those configs, even with the value that it had.
+	DeadLettersChanged bool `json:"-"`
 
 	version int64
+}
+
+// Writer is the part of a client's identity that permissions depend on.
+type Writer struct {
+	Role     string     `json:"role,omitempty"`
+	Original string     `json:"originalRole,omitempty"`
+	Alias    string     `json:"alias,omitempty"`
+	Host     netip.Addr `json:"host,omitzero"`
 }
 
 // Store reads and writes the records. Its methods block, and may be called from any goroutine.

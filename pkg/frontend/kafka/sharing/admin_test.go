@@ -76,7 +76,7 @@ func TestPulsarsRoutesActOnTheSubscription(t *testing.T) {
 			r.produce(0, batch)
 		}
 		r.want(r.join().fetch(1), "a1")
-		r.must(subscriptions.Skip(r.t.Context(), name, r.group, 1))
+		r.must(subscriptions.Skip(r.t.Context(), name, r.group, 2))
 		r.crash()
 		subscriptions = r.Topics.Subscriptions
 		m := r.join()
@@ -182,7 +182,9 @@ func TestBadConfigsAreRefused(t *testing.T) {
 	withRig(t, func(r *rig) {
 		for pair := range slices.Chunk([]string{
 			"share.auto.offset.reset", "none", "share.auto.offset.reset", "by_duration:P", "share.delivery.count.limit", "1",
-			"share.isolation.level", "serializable", "share.heartbeat.interval.ms", "45000", "errors.deadletterqueue.topic.name", "dead",
+			"share.isolation.level", "serializable", "share.heartbeat.interval.ms", "45000",
+			"errors.deadletterqueue.topic.name", "__dead", "errors.deadletterqueue.topic.name", "a/b",
+			"errors.deadletterqueue.copy.record.enable", "yes",
 		}, 2) {
 			r.want(r.configure(r.root, pair[0], pair[1]), 40)
 		}
@@ -219,23 +221,24 @@ func TestAGroupDoesNotBeginUnderAStrangersConfigs(t *testing.T) {
 	})
 }
 
+func (r *rig) allow(role string, kind kmsg.ACLResourceType, name string, operation kmsg.ACLOperation) {
+	r.want(kafkatest.Call[*kmsg.CreateACLsResponse](r.root, &kmsg.CreateACLsRequest{
+		Version: 3, Creations: []kmsg.CreateACLsRequestCreation{{
+			ResourceType: kind, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: "User:" + role,
+			Host: "*", Operation: operation, PermissionType: kmsg.ACLPermissionTypeAllow,
+		}},
+	}).Results[0].ErrorCode, 0)
+	r.pause(time.Second)
+}
+
 func TestACLsAndQuotasApply(t *testing.T) {
 	withRig(t, func(r *rig) {
-		allow := func(kind kmsg.ACLResourceType, name string) {
-			r.want(kafkatest.Call[*kmsg.CreateACLsResponse](r.root, &kmsg.CreateACLsRequest{
-				Version: 3, Creations: []kmsg.CreateACLsRequestCreation{{
-					ResourceType: kind, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: "User:app",
-					Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
-				}},
-			}).Results[0].ErrorCode, 0)
-			r.pause(time.Second)
-		}
 		r.produce(0, strings.Repeat("a", 1000))
 		r.join()
 		app := r.client("app")
-		allow(kmsg.ACLResourceTypeGroup, r.group)
+		r.allow("app", kmsg.ACLResourceTypeGroup, r.group, kmsg.ACLOperationRead)
 		r.want([]any{app.heartbeat(0).ErrorCode, app.fetch(1)}, "[29 error 29]")
-		allow(kmsg.ACLResourceTypeTopic, "t")
+		r.allow("app", kmsg.ACLResourceTypeTopic, "t", kmsg.ACLOperationRead)
 		r.want([]any{app.heartbeat(0).ErrorCode, app.fetch(1), r.configure(app.c, "share.delivery.count.limit", "2")}, "[0 a1 30]")
 		r.want(kafkatest.Call[*kmsg.AlterClientQuotasResponse](r.root, &kmsg.AlterClientQuotasRequest{
 			Entries: []kmsg.AlterClientQuotasRequestEntry{{

@@ -30,17 +30,20 @@ func (s *Service) ConfigEntries(ctx context.Context, who auth.Identity, groupID 
 
 // AlterConfigs stores all changes that edit makes to a group's configs, or none. edit may be called more than once.
 func (s *Service) AlterConfigs(
-	ctx context.Context, who auth.Identity, groupID string, validateOnly bool, edit func(groupconfig.Configs) error,
+	ctx context.Context, who auth.Identity, groupID string, validateOnly bool, edit func(*groupconfig.Record) error,
 ) error {
 	if err := serving.CheckShareGroupID(groupID); err != nil {
 		return fmt.Errorf("%w: %w", topicconfig.ErrInvalid, err)
 	}
 	return s.Configs.Edit(ctx, groupID, validateOnly, func(r *groupconfig.Record) (err error) {
 		r.SetBy, err = s.mayConfigure(ctx, who, authz.AlterGroupConfigs, groupID, r)
+		if err == nil {
+			err = edit(r)
+		}
 		if err != nil {
 			return err
 		}
-		return edit(r.Configs)
+		return s.noteDeadLetterWriter(ctx, who, groupID, r)
 	})
 }
 

@@ -53,32 +53,6 @@ func TestLocksExpireUnlessTheyAreRenewed(t *testing.T) {
 	})
 }
 
-func TestARecordThatKillsItsConsumerTakesNoOtherAlong(t *testing.T) {
-	withRig(t, func(r *rig) {
-		r.want(r.configure(r.root, "share.delivery.count.limit", "2"), 0)
-		r.produce(0, "axb")
-		for _, step := range []struct {
-			got     string
-			inOrder bool
-		}{{"a1 x1 b1", false}, {"a2", true}} {
-			m := r.join()
-			r.want(m.fetch(9), step.got)
-			if step.inOrder {
-				m.leave()
-			}
-			m.hangUp()
-		}
-		m := r.join()
-		r.want(m.fetch(9), "a2")
-		r.want(m.ack(0, accept), 0)
-		r.want(m.fetch(9), "x2")
-		m.hangUp()
-		r.want(r.join().fetch(9), "b2")
-		r.want(r.stats().ShareGroup.Dropped, 1)
-		r.want(r.Topics.TopicEnv.Metrics.ShareDropped.Load(), 1)
-	})
-}
-
 func TestAFetchWaitsForRecordsAndForRoom(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.want(r.configure(r.root, "share.partition.max.record.locks", "100"), 0)

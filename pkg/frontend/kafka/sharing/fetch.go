@@ -104,7 +104,7 @@ func (r *request) take(ctx context.Context, req *kmsg.ShareFetchRequest) {
 			Holder: r.session.holder, MaxRecords: int64(req.MaxRecords), Strict: req.ShareAcquireMode == recordLimit,
 			MaxLocks: int64(r.settings.MaxLocks), DeliveryLimit: int16(r.settings.DeliveryLimit),
 		},
-		Lock: r.settings.Lock, Committed: r.settings.Committed, ReadAhead: r.ReadAhead,
+		Rules: r.rules(), Committed: r.settings.Committed, ReadAhead: r.ReadAhead,
 		MaxBytes: min(maxFetch, max(1, int(req.MaxBytes))),
 	}
 	if !r.attach() {
@@ -112,25 +112,39 @@ func (r *request) take(ctx context.Context, req *kmsg.ShareFetchRequest) {
 	}
 	began, wait := time.Now(), min(maxFetchWait, time.Duration(req.MaxWaitMillis)*time.Millisecond)
 	for {
-		for _, a := range r.Partitions {
-			if a.isRead() && !f.Full() {
-				a.err = a.partition.Take(ctx, a.source, f, &a.Taken)
-			}
-		}
+		turn := r.takeTurn(ctx, f)
 		if slices.ContainsFunc(r.Partitions, func(a *Answer) bool { return a.err != nil }) {
 			wait = min(wait, failedWait)
 		}
-		if f.Records > 0 || !r.await(ctx, f, wait-time.Since(began)) {
+		left := wait - time.Since(began)
+		switch {
+		case f.Records > 0:
+			return
+		case turn == heldBack && !r.awaitIsolation(ctx, left):
+			return
+		case turn != heldBack && !r.await(ctx, f, left, turn):
 			return
 		}
 	}
+}
+
+// takeFromAll gives each partition one chance, until the fetch is full. It returns the last that it has asked.
+func (r *request) takeFromAll(ctx context.Context, f *sharepartition.Fetch) (last *sharepartition.Partition) {
+	for _, a := range r.Partitions {
+		if a.isRead() && !f.Full() {
+			a.err, last = a.partition.Take(ctx, a.source, f, &a.Taken), a.partition
+		}
+	}
+	return last
 }
 
 func (a *Answer) isRead() bool { return a.fetches && a.err == nil }
 
 // attach reports false if the session has ended, perhaps before it could see the partitions of this request.
 func (r *request) attach() bool {
-	m := sharepartition.Member{Holder: r.session.holder, ID: r.session.member, Client: r.client.AsFetcher()}
+	m := sharepartition.Member{
+		Holder: r.session.holder, ID: r.session.member, Stalled: &r.session.isolation.stalled, Client: r.client.AsFetcher(),
+	}
 	for _, a := range r.Partitions {
 		if a.isRead() {
 			a.partition.Attach(m)
@@ -150,7 +164,7 @@ func (r *request) attach() bool {
 }
 
 // await reports whether a partition may have got something before the time is over.
-func (r *request) await(ctx context.Context, f *sharepartition.Fetch, wait time.Duration) bool {
+func (r *request) await(ctx context.Context, f *sharepartition.Fetch, wait time.Duration, last turn) bool {
 	if wait <= 0 {
 		return false
 	}
@@ -172,6 +186,9 @@ func (r *request) await(ctx context.Context, f *sharepartition.Fetch, wait time.
 			defer a.partition.Cancel(&a.waiter)
 		}
 	}
+	if last == tookOrdinary && r.needsIsolation() { // such a record has come back between that turn and Wait
+		return true
+	}
 	over := time.NewTimer(wait)
 	defer over.Stop()
 	select {
@@ -179,6 +196,8 @@ func (r *request) await(ctx context.Context, f *sharepartition.Fetch, wait time.
 		return true
 	case <-over.C:
 		return retries
+	case <-r.session.isolation.changed:
+		return true
 	case <-r.session.ended:
 	case <-ctx.Done():
 	}

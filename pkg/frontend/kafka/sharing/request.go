@@ -188,10 +188,17 @@ func (r *request) firstOffset(ctx context.Context, log *offsetlog.Log) (int64, e
 	return end, err
 }
 
+func (r *request) rules() sharepartition.Rules {
+	return sharepartition.Rules{Lock: r.settings.Lock, DeadLetters: r.settings.DeadLetterTopic != ""}
+}
+
 // acknowledge applies the acknowledgements, and begins to store them.
 func (r *request) acknowledge() {
 	renews := func(a sharestate.Ack) bool { return slices.Contains(a.Types, sharestate.Renew) }
 	for _, a := range r.Partitions {
+		if len(a.acks) > 0 { // even one that comes too late shows that the application runs
+			r.session.isolation.stalled.Store(false)
+		}
 		switch {
 		case len(a.acks) == 0:
 		case a.err != nil:
@@ -206,7 +213,7 @@ func (r *request) acknowledge() {
 			}
 			r.unstored++
 			a.ackErr = context.Canceled
-			a.partition.Acknowledge(r.session.holder, a.acks, r.settings.Lock, func(err error) { r.stored <- storedAck{a, err} })
+			a.partition.Acknowledge(r.session.holder, a.acks, r.rules(), func(err error) { r.stored <- storedAck{a, err} })
 		}
 	}
 }
@@ -221,7 +228,7 @@ func (r *request) finish(ctx context.Context, epoch int32) *Result {
 		}
 	}
 	if epoch == closeEpoch {
-		r.sessions.end(r.session, true)
+		r.sessions.end(r.session, false)
 	}
 	r.Partitions = slices.DeleteFunc(r.Partitions, func(a *Answer) bool { return !a.named && a.err == nil && len(a.Batches) == 0 })
 	for _, a := range r.Partitions {

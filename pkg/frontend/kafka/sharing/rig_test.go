@@ -48,6 +48,7 @@ type rig struct {
 	topic   [16]byte
 	members int
 	others  brokertest.FixedMembers
+	tune    func(*brokertest.Options) // for the next start
 }
 
 // withRig runs a test whose group begins at the earliest offset.
@@ -82,6 +83,9 @@ func (r *rig) start() {
 		o.Authenticator, o.Authorization = a, authz.Rules{Enabled: true, Superusers: []string{"root"}}
 		o.Others, o.Topic.Offsets, o.Standalone = []broker.Frontend{r.kafka}, true, true
 		o.Members = &r.others
+		if r.tune != nil {
+			r.tune(o)
+		}
 		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime = 2, time.Nanosecond
 	})
 	synctest.Wait()
@@ -114,6 +118,9 @@ func (r *rig) want(got, want any) {
 func (r *rig) pause(d time.Duration) {
 	brokertest.Elapse(d)
 	synctest.Wait()
+	if d >= 10*time.Minute { // the broker has closed the idle connection
+		r.root = r.dial("root")
+	}
 }
 
 func (r *rig) edit(change func(*policy.Policies)) {

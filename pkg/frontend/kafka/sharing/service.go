@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker"
+	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/kafka/coordinator"
@@ -29,6 +30,11 @@ type Env struct {
 	ReadAhead *offsetlog.AheadBudget
 	// AllShare reports that every live broker can open a topic that a share group has used.
 	AllShare func() bool
+	// AllKnowDeadLetters reports that every live broker can also open one in which records wait for a dead-letter topic.
+	AllKnowDeadLetters func() bool
+	// TopicName translates what a client calls a topic, and KafkaName is its reverse.
+	TopicName func(string) (naming.TopicName, error)
+	KafkaName func(naming.TopicName) string
 }
 
 // Owners reaches the owner of a partition, whichever broker that is. It checks no permission.
@@ -37,6 +43,10 @@ type Owners interface {
 	ShareProgress(ctx context.Context, partition naming.TopicName, groupID string) (*sharepartition.Progress, error)
 	MoveShare(ctx context.Context, partition naming.TopicName, groupID string, offset int64) error
 	DeleteShare(ctx context.Context, partition naming.TopicName, groupID string) error
+	// WriteDeadLetters calls here if this broker is the owner.
+	WriteDeadLetters(ctx context.Context, partition naming.TopicName, batch []byte, here func() error) error
+	// ReserveMember asks all other brokers, and combines the answers. After an error, it has those of the brokers that gave one.
+	ReserveMember(ctx context.Context, r kafkaadmin.Reservation) (kafkaadmin.MemberState, error)
 }
 
 // Service is the part of one broker. Its methods block, and may be called from any goroutine.
@@ -44,11 +54,18 @@ type Service struct {
 	Env
 	Configs  *groupconfig.Store
 	sessions sessions
+	reserved reservations
 }
 
 // New returns a service that ends with its broker.
 func New(env Env) *Service {
 	return &Service{Env: env, Configs: groupconfig.NewStore(env.Core.Lifecycle.Context, env.Core.Metadata)}
+}
+
+// ReadsCommitted implements serving.ShareGroups.
+func (s *Service) ReadsCommitted(ctx context.Context, groupID string) (bool, error) {
+	settings, err := s.Configs.Fresh(ctx, groupID)
+	return settings.Committed, err
 }
 
 // Client is the connection of a request. The context that comes with it ends when the connection does.

@@ -32,6 +32,7 @@ type sessionKey struct{ role, group, member string }
 type session struct {
 	sessionKey
 	holder     sharestate.Holder
+	isolation  *isolation
 	connection context.Context
 	ended      chan struct{}
 	stop       func() bool // the watch on its connection
@@ -88,11 +89,11 @@ func (ss *sessions) add(connection, broker context.Context, key sessionKey) (s, 
 	}
 	s = &session{sessionKey: key, connection: connection, ended: make(chan struct{}), epoch: 1, byKey: map[Key]*entry{}}
 	if old != nil {
-		s.holder = old.holder
+		s.holder, s.isolation = old.holder, old.isolation
 		ss.removeLocked(old)
 	} else {
 		ss.holders++
-		s.holder = ss.holders
+		s.holder, s.isolation = ss.holders, newIsolation()
 	}
 	ss.byKey[key] = s
 	ss.byConnection[connection]++
@@ -107,6 +108,13 @@ func (ss *sessions) removeLocked(s *session) {
 	if ss.byConnection[s.connection] == 0 {
 		delete(ss.byConnection, s.connection)
 	}
+}
+
+// find returns nil if the member has no session.
+func (ss *sessions) find(key sessionKey) *session {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	return ss.byKey[key]
 }
 
 // next returns the session whose turn an epoch is.
@@ -126,8 +134,8 @@ func (ss *sessions) next(key sessionKey, epoch int32) (*session, int16) {
 	}
 }
 
-// end releases what the member holds. inOrder says that the member is not to blame.
-func (ss *sessions) end(s *session, inOrder bool) {
+// end releases what the member holds. byBroker says that the broker is shutting down.
+func (ss *sessions) end(s *session, byBroker bool) {
 	ss.mu.Lock()
 	current := ss.byKey[s.sessionKey] == s
 	if current {
@@ -138,7 +146,7 @@ func (ss *sessions) end(s *session, inOrder bool) {
 		return
 	}
 	for _, e := range s.close() {
-		e.partition.Detach(s.holder, inOrder)
+		e.partition.Detach(s.holder, byBroker)
 	}
 }
 
@@ -193,6 +201,19 @@ func (s *session) change(named []*Answer, forgotten []Key) (_ []entry, ok bool) 
 		all[i] = *s.entries[(i+s.turn)%len(all)]
 	}
 	return all, true
+}
+
+// holdsRecords reports whether the member has a record of any partition.
+func (s *session) holdsRecords() bool {
+	var partitions []*sharepartition.Partition
+	s.mu.Lock()
+	for _, e := range s.entries {
+		if e.partition != nil {
+			partitions = append(partitions, e.partition)
+		}
+	}
+	s.mu.Unlock()
+	return slices.ContainsFunc(partitions, func(p *sharepartition.Partition) bool { return p.Holds(s.holder) })
 }
 
 func (s *session) get(key Key) admitted {

@@ -79,6 +79,9 @@ export interface Subscription {
   backlogAgeSeconds: number;
   unacked: number;
   delayed: number;
+  shareGroup?: boolean;
+  bytesBeyondRetention?: number;
+  deadLettersWaiting?: number;
   consumers: number;
   msgRateOut: number;
   ackRate: number;

@@ -60,7 +60,8 @@ function skip({ name, detail, refresh }, s) {
     title: `Skip entries of ${s.name}`, verb: 'Skip', done: refresh,
     destroys: [`as many of the oldest entries as you say, out of its backlog of ${count(s.backlog)}: they are never delivered to it`],
     fields: [
-      field('Entries', input('entries', { type: 'number', min: 1, value: 1, required: true }), 'A batch of messages is one entry.'),
+      field('Entries', input('entries', { type: 'number', min: 1, value: 1, required: true }),
+        s.shareGroup ? 'For a share group, each record is one entry.' : 'A batch of messages is one entry.'),
       partitions.length > 0 && field('Partition', select('partition', partitions, String(s.partition))),
     ],
     async submit(values) {

@@ -60,7 +60,7 @@ function explanation(s) {
       ['Size of the backlog', bytes(s.backlogBytes)],
       ['Oldest in it', oldest(s)],
       ['Delivered, not acknowledged', count(s.unacked)],
-      ['Delayed', count(s.delayed)],
+      ...(s.shareGroup ? shareFacts(s) : [/** @type {[string, string]} */ (['Delayed', count(s.delayed)])]),
       ['Acknowledgements', rate(s.ackRate)],
       ['Durable', s.durable ? 'yes' : 'no'],
     ]),
@@ -128,4 +128,15 @@ export function subscriptionsTab(context) {
   context.onDetail = draw;
   const mayCreate = context.detail.topic.may.consume && name.domain === 'persistent';
   return card('Subscriptions', mayCreate && button('Create a subscription', () => createSubscription(context), { kind: 'small', icon: 'plus' }), body);
+}
+
+/**
+ * @param {Subscription} s
+ * @returns {[string, string][]}
+ */
+function shareFacts(s) {
+  return [
+    ['Kept beyond the retention', bytes(s.bytesBeyondRetention ?? 0)],
+    ['Waiting for the dead-letter topic', count(s.deadLettersWaiting ?? 0)],
+  ];
 }

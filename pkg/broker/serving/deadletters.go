@@ -1,0 +1,132 @@
+package serving
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/messaging/sharepartition"
+	"geminga/pkg/messaging/topic"
+	"geminga/pkg/security/auth"
+	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/jobs"
+)
+
+// The owner of a partition sends the dead letters of its share groups, whether or not they have members. It does not give up
+// while the partition is open. The sweeper opens a closed one that has any.
+
+// The pause after a failure doubles between these two.
+const (
+	minDeadLetterPause = 100 * time.Millisecond
+	maxDeadLetterPause = 10 * time.Second
+)
+
+var errNoShareGroups = errors.New("the broker that owns the topic has no kafkaListeners")
+
+// DeadLetterSource is a share group's part in a partition that this broker owns.
+type DeadLetterSource struct {
+	*sharepartition.Partition
+	Group string
+	Topic naming.TopicName // of the partition
+	Log   sharepartition.Log
+	// Retains says that the topic has a retention, and so still has a record after the group has finished it.
+	Retains bool
+}
+
+// sendDeadLetters returns when no record of the group waits any more, or its subscription has ended.
+func (ts *Registry) sendDeadLetters(lt *Loaded, group string, p *sharepartition.Partition) {
+	ctx, pause := ts.life.Context, minDeadLetterPause
+	var logged time.Time
+	for {
+		err := ts.trySendDeadLetters(ctx, lt, group, p)
+		if p.EndDeadLetters(err) {
+			return
+		}
+		if err == nil {
+			pause = minDeadLetterPause
+			continue
+		}
+		if time.Since(logged) >= time.Minute {
+			logged = time.Now()
+			ts.opts.Logger.Warn("dead letters of a share group are not written yet", "topic", lt.FullName, "group", group, "reason", err)
+		}
+		if !jobs.Receive(ctx, time.After(pause)) {
+			return
+		}
+		pause = min(2*pause, maxDeadLetterPause)
+	}
+}
+
+func (ts *Registry) trySendDeadLetters(ctx context.Context, lt *Loaded, group string, p *sharepartition.Partition) error {
+	groups := ts.shareGroups.Load()
+	switch {
+	case p.Closed():
+		return offsetlog.ErrClosed
+	case groups == nil:
+		return errNoShareGroups
+	}
+	open, log, err := ts.openLog(ctx, lt.Name) // it also keeps open a topic that the sweeper only visits
+	if err != nil {
+		return err
+	}
+	if open != lt {
+		return errClosedMeanwhile
+	}
+	age, bytes := lt.retention()
+	from := DeadLetterSource{Partition: p, Group: group, Topic: lt.Name, Log: lt.shareLog(log), Retains: age != 0 && bytes != 0}
+	return (*groups).SendDeadLetters(ctx, from)
+}
+
+// PublishDeadLetters stores one of Kafka's batches in a topic that OpenLog has returned. The topic admits it as it would a
+// producer, and then checked returns the batch. No publish rate applies. It blocks, and checks no permission.
+func (lt *Loaded) PublishDeadLetters(ctx context.Context, checked func(*Producer) ([]byte, error)) error {
+	sink, opened := &deadLetterSink{make(chan error, 1)}, make(chan error, 1)
+	p := lt.topics.OpenProducer(&ProducerRequest{
+		ProducerRequest: topic.ProducerRequest{Kafka: true, Sink: sink, ClientVersion: "dead letters of a share group"},
+		Topic:           lt.Name, Client: sink, Identity: auth.Identity{Internal: true},
+	}, func(err error) { opened <- err })
+	if err := <-opened; err != nil {
+		return err
+	}
+	defer p.Close(nil)
+	batch, err := checked(p)
+	if err != nil {
+		return err
+	}
+	p.Loaded.Exec.PostFunc(func() { sink.publish(p, batch) })
+	select {
+	case err := <-sink.result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// deadLetterSink stands for the connection of a producer that sends one batch.
+type deadLetterSink struct{ result chan error }
+
+func (s *deadLetterSink) Receipts(rs []topic.Receipt) { s.result <- rs[0].Err }
+func (s *deadLetterSink) CloseProducer(uint64)        {}
+func (s *deadLetterSink) Probe(done func(alive bool)) { done(true) }
+func (s *deadLetterSink) Gone() bool                  { return false }
+
+// publish runs on the topic's executor.
+func (s *deadLetterSink) publish(p *Producer, batch []byte) {
+	lt := p.Loaded
+	if !lt.Topic.KeepsNewMessages() {
+		s.result <- fmt.Errorf("%s has no retention and no subscription, so it would not keep them", lt.FullName)
+		return
+	}
+	m := topic.Message{
+		Producer: p.InTopic, Payload: ledger.Payload{Data: batch}, Messages: kafkabatch.HeaderOf(batch).Records, LeaderEpoch: -1,
+	}
+	if k := lt.policies.Load().Kafka; k != nil {
+		m.AppendTime = k.AppendTime
+	}
+	lt.In.Add(int64(m.Messages), int64(len(batch)))
+	lt.Topic.Publish([]topic.Message{m}, time.Now())
+}
