@@ -188,13 +188,18 @@ func TestWithoutAKafkaListener(t *testing.T) {
 	}
 }
 
-// testGroupsFromAnyBroker has so many groups and partitions that each broker has some.
-func testGroupsFromAnyBroker(t *testing.T, u user, cluster *harness.Cluster) {
+// asAdminOf returns the options of a Kafka client for a secure cluster.
+func asAdminOf(t *testing.T, cluster *harness.Cluster) []kgo.Opt {
 	token := strings.TrimSpace(string(testkit.Must[[]byte](t)(os.ReadFile(cluster.Secret("clients/admin.token")))))
 	log := testkit.Must[[]byte](t)(os.ReadFile(cluster.Brokers[0].Log))
 	seed := regexp.MustCompile(`kafka\.SASL_PLAINTEXT=(\S+)`).FindSubmatch(log)[1]
 	login := kgo.SASL(plain.Auth{User: "any", Pass: token}.AsMechanism())
-	c := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(string(seed)), login, byHand()))
+	return []kgo.Opt{kgo.SeedBrokers(string(seed)), login, byHand()}
+}
+
+// testGroupsFromAnyBroker has so many groups and partitions that each broker has some.
+func testGroupsFromAnyBroker(t *testing.T, u user, cluster *harness.Cluster) {
+	c := testkit.Must[*kgo.Client](t)(kgo.NewClient(asAdminOf(t, cluster)...))
 	defer c.Close()
 	u.ok("topics", "create", "open", "secret", "--kafka", "--partitions", "6")
 	u.ok("permissions", "grant", "open", "reader", "consume")

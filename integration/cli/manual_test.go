@@ -107,6 +107,7 @@ func TestSecuredCluster(t *testing.T) {
 		other.ok("produce", "conf", "m")
 		other.prints("m\n", "tail", "conf")
 	})
+	t.Run("dead letters", func(t *testing.T) { testDeadLettersBetweenBrokers(t, u.in(t), c) })
 	t.Run("groups from any broker", func(t *testing.T) { testGroupsFromAnyBroker(t, u.in(t), c) })
 	t.Run("commands outlive their broker", func(t *testing.T) { outliveTheOwner(t, u.in(t), c) })
 	t.Run("groups outlive their broker", func(t *testing.T) {

@@ -49,7 +49,7 @@ func clusterForGroups(t *testing.T, brokers int, sets ...string) *groupSite {
 		c.Brokers = append(c.Brokers, p)
 		testkit.Restart(testkit.Deadline(t, time.Minute), t, p)
 	}
-	s.brokers = c.Brokers
+	s.brokers, s.service = c.Brokers, c.URLs[0]
 	testkit.AwaitBrokers(t, c)
 	return s
 }

@@ -2,11 +2,12 @@
 // a model of what every reader is owed. It is the place where features meet, so every new one gets its operations and its rule
 // here.
 //
-// The test checks four promises:
+// The test checks five promises:
 //
 //   - Each reader gets every record that no rule of the operator has removed, in order and unchanged.
 //   - No reader gets a record of a transaction that is open or aborted.
 //   - An offset never names two records, and a record never has two offsets.
+//   - A share group gives up a record on which its workers fail, and no other. Its dead-letter topic then has the record.
 //   - A stream consumer of a scalable topic gets each key in order, across splits and merges.
 //
 // The files are:
@@ -19,6 +20,7 @@
 //	schemas_test.go  values whose schema both protocols share
 //	kafka_test.go    Kafka's producers and consumers
 //	share_test.go    Kafka's share groups
+//	workers_test.go  those whose workers fail on some records
 //	pulsar_test.go   Pulsar's
 //	scalable_test.go a scalable topic beside the others, in runs of its own
 //

@@ -93,6 +93,8 @@ type reader struct {
 	// active is when a group last had a member or a commit, and zero if it has had neither.
 	active time.Time
 
+	fails bool // it is a share group whose workers fail on some records
+
 	stream  bool             // it reads a scalable topic in order
 	reached map[string]int32 // by key: the last segment from which such a reader has got it
 }

@@ -19,13 +19,15 @@ type shareRun struct {
 	reader *reader
 	topic  [16]byte
 	epoch  int32
+
+	lastFetched map[int64]delivered // by offset
 }
 
 // readByShareGroup acquires all that each partition has, and then finishes with any of those records.
 func (w *world) readByShareGroup(t *topic, r *reader) {
 	s := &shareRun{world: w, c: w.dialKafka(), reader: r}
 	defer hangUp(s.c.Conn)
-	s.configure()
+	s.configure(map[string]string{"share.delivery.count.limit": "1000"})
 	s.topic = s.heartbeat(t, 0).Assignment.TopicPartitions[0].TopicID
 	for _, p := range t.partitions {
 		w.openPartition(s.c, p)
@@ -37,12 +39,7 @@ func (w *world) readByShareGroup(t *topic, r *reader) {
 		}
 		got := w.check(r, p, all)
 		w.note("the %s %s acquires %v of %s", r.kind, r.name, got, p.name.Local)
-		if !at.holds {
-			at.holds = true
-			for _, record := range p.records {
-				at.held[record] = record.retained || slices.Contains(got, record) && record.number >= p.compactedBefore || t.compacts
-			}
-		}
+		at.beginSharing(p, got)
 		s.acknowledge(p, offsets)
 	}
 	if w.oneIn(2) {
@@ -51,13 +48,23 @@ func (w *world) readByShareGroup(t *topic, r *reader) {
 	w.applyRules()
 }
 
-func (s *shareRun) configure() {
+// beginSharing makes the topic keep for a share group that is new there what it is known to have now, and all that comes.
+func (at *place) beginSharing(p *partition, got []*record) {
+	if at.holds {
+		return
+	}
+	at.holds = true
+	for _, r := range p.records {
+		at.held[r] = r.retained || slices.Contains(got, r) && r.number >= p.compactedBefore || p.topic.compacts
+	}
+}
+
+func (s *shareRun) configure(configs map[string]string) {
+	configs["share.auto.offset.reset"], configs["share.isolation.level"] = "earliest", "read_committed"
 	group := kmsg.IncrementalAlterConfigsRequestResource{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: s.reader.name,
 	}
-	for name, value := range map[string]string{
-		"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed", "share.delivery.count.limit": "1000",
-	} {
+	for name, value := range configs {
 		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{group}}
@@ -99,13 +106,17 @@ func (s *shareRun) fetch(p *partition, offsets []int64, got []delivered) ([]int6
 		}
 		rest = rest[size:]
 	}
+	s.lastFetched = map[int64]delivered{}
 	for _, a := range answer.AcquiredRecords {
 		for offset := a.FirstOffset; offset <= a.LastOffset; offset++ {
 			r, ok := records[offset]
 			if !ok {
 				s.t.Fatalf("the offset %d of %s is acquired, and has no record", offset, p.name.Local)
 			}
-			offsets, got = append(offsets, offset), s.appendWhole(got, r)
+			offsets = append(offsets, offset)
+			for _, d := range s.appendWhole(nil, r) {
+				got, s.lastFetched[offset] = append(got, d), d
+			}
 		}
 	}
 	return offsets, got
@@ -126,11 +137,18 @@ func (s *shareRun) acknowledge(p *partition, offsets []int64) {
 		} else if s.oneIn(2) {
 			continue
 		}
-		one := kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
-			FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{kind},
-		}
-		acks.AcknowledgementBatches = append(acks.AcknowledgementBatches, one)
+		acks.AcknowledgementBatches = append(acks.AcknowledgementBatches, ackOf(offset, kind))
 	}
+	s.send(acks)
+}
+
+func ackOf(offset int64, kind int8) kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch {
+	return kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
+		FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{kind},
+	}
+}
+
+func (s *shareRun) send(acks kmsg.ShareAcknowledgeRequestTopicPartition) {
 	req := &kmsg.ShareAcknowledgeRequest{
 		Version: 2, GroupID: &s.reader.name, MemberID: new("member"), ShareSessionEpoch: s.epoch,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: s.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{acks}}},

@@ -58,6 +58,7 @@ func (w *world) finish() {
 	for _, t := range w.topics {
 		t.addReader(group)
 		t.addReader(shareGroup)
+		t.addReader(shareGroup).fails = true
 		t.addReader(subscription)
 		for _, r := range t.readers {
 			w.readWith(t, r)
@@ -171,7 +172,8 @@ func (w *world) abortAll() {
 
 func (w *world) read(t *topic) {
 	if len(t.readers) == 0 || len(t.readers) < maxReaders && w.oneIn(3) {
-		t.addReader(pick(w, subscription, group, group, shareGroup, assigned, ownOffsets))
+		r := t.addReader(pick(w, subscription, group, group, shareGroup, assigned, ownOffsets))
+		r.fails = r.kind == shareGroup && w.oneIn(2)
 	}
 	w.readWith(t, pick(w, t.readers...))
 }
@@ -180,6 +182,8 @@ func (w *world) readWith(t *topic, r *reader) {
 	switch {
 	case r.kind == subscription:
 		w.readByPulsar(t, r)
+	case w.kafka != nil && r.fails:
+		w.readByFailingWorkers(t, r)
 	case w.kafka != nil && r.kind == shareGroup:
 		w.readByShareGroup(t, r)
 	case w.kafka != nil:

@@ -1,11 +1,13 @@
 package serving
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
+	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/offsetlog"
@@ -81,23 +83,34 @@ func (ts *Registry) trySendDeadLetters(ctx context.Context, lt *Loaded, group st
 	return (*groups).SendDeadLetters(ctx, from)
 }
 
-// PublishDeadLetters stores one of Kafka's batches in a topic that OpenLog has returned. The topic admits it as it would a
-// producer, and then checked returns the batch. No publish rate applies. It blocks, and checks no permission.
-func (lt *Loaded) PublishDeadLetters(ctx context.Context, checked func(*Producer) ([]byte, error)) error {
-	sink, opened := &deadLetterSink{make(chan error, 1)}, make(chan error, 1)
+// DeadLetters are what one call of PublishDeadLetters stores.
+type DeadLetters struct {
+	// Chunked says that the entries are the chunks of one message of Pulsar's. Otherwise each is one of Kafka's batches.
+	Chunked bool
+	// Entries is called when the topic has admitted the producer.
+	Entries func(*Producer) ([][]byte, error)
+}
+
+// PublishDeadLetters stores letters in a topic that OpenLog has returned. The topic admits them as it would a producer, but no
+// publish rate applies. It blocks, and checks no permission.
+func (lt *Loaded) PublishDeadLetters(ctx context.Context, letters DeadLetters) error {
+	sink, opened := &deadLetterSink{result: make(chan error, 1)}, make(chan error, 1)
 	p := lt.topics.OpenProducer(&ProducerRequest{
-		ProducerRequest: topic.ProducerRequest{Kafka: true, Sink: sink, ClientVersion: "dead letters of a share group"},
-		Topic:           lt.Name, Client: sink, Identity: auth.Identity{Internal: true},
+		ProducerRequest: topic.ProducerRequest{
+			Kafka: !letters.Chunked, Sink: sink, ClientVersion: "dead letters of a share group",
+			Metadata: map[string]string{KeyExisting: "true"},
+		},
+		Topic: lt.Name, Client: sink, Identity: auth.Identity{Internal: true},
 	}, func(err error) { opened <- err })
 	if err := <-opened; err != nil {
 		return err
 	}
 	defer p.Close(nil)
-	batch, err := checked(p)
+	entries, err := letters.Entries(p)
 	if err != nil {
 		return err
 	}
-	p.Loaded.Exec.PostFunc(func() { sink.publish(p, batch) })
+	p.Loaded.Exec.PostFunc(func() { sink.publish(p, entries, letters.Chunked) })
 	select {
 	case err := <-sink.result:
 		return err
@@ -106,27 +119,45 @@ func (lt *Loaded) PublishDeadLetters(ctx context.Context, checked func(*Producer
 	}
 }
 
-// deadLetterSink stands for the connection of a producer that sends one batch.
-type deadLetterSink struct{ result chan error }
+// deadLetterSink stands for the connection of a producer that publishes once. The topic's executor owns it.
+type deadLetterSink struct {
+	result     chan error
+	unanswered int
+	err        error
+}
 
-func (s *deadLetterSink) Receipts(rs []topic.Receipt) { s.result <- rs[0].Err }
 func (s *deadLetterSink) CloseProducer(uint64)        {}
 func (s *deadLetterSink) Probe(done func(alive bool)) { done(true) }
 func (s *deadLetterSink) Gone() bool                  { return false }
 
-// publish runs on the topic's executor.
-func (s *deadLetterSink) publish(p *Producer, batch []byte) {
-	lt := p.Loaded
+func (s *deadLetterSink) Receipts(rs []topic.Receipt) {
+	for i := range rs {
+		s.err = cmp.Or(s.err, rs[i].Err)
+	}
+	s.unanswered -= len(rs)
+	if s.unanswered == 0 {
+		s.result <- s.err
+	}
+}
+
+func (s *deadLetterSink) publish(p *Producer, entries [][]byte, chunked bool) {
+	lt, now := p.Loaded, time.Now()
 	if !lt.Topic.KeepsNewMessages() {
 		s.result <- fmt.Errorf("%s has no retention and no subscription, so it would not keep them", lt.FullName)
 		return
 	}
-	m := topic.Message{
-		Producer: p.InTopic, Payload: ledger.Payload{Data: batch}, Messages: kafkabatch.HeaderOf(batch).Records, LeaderEpoch: -1,
+	var messages []topic.Message
+	for _, entry := range entries {
+		m := topic.Message{Producer: p.InTopic, Payload: ledger.Payload{Data: entry}, Messages: 1, LeaderEpoch: -1}
+		if chunked {
+			m.Chunk, m.PublishTime = true, uint64(entryformat.PublishTime(entry))
+		} else {
+			k := lt.policies.Load().Kafka
+			m.Messages, m.AppendTime = kafkabatch.HeaderOf(entry).Records, k != nil && k.AppendTime
+		}
+		lt.In.Add(int64(m.Messages), int64(len(entry)))
+		messages = append(messages, m)
 	}
-	if k := lt.policies.Load().Kafka; k != nil {
-		m.AppendTime = k.AppendTime
-	}
-	lt.In.Add(int64(m.Messages), int64(len(batch)))
-	lt.Topic.Publish([]topic.Message{m}, time.Now())
+	s.unanswered = len(messages)
+	lt.Topic.Publish(messages, now)
 }

@@ -2,7 +2,10 @@ package kafkabatch
 
 import (
 	"bytes"
+	"encoding/base64"
+	"errors"
 	"slices"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 
@@ -92,4 +95,40 @@ func (c *Chunks) Join() []byte {
 		return c.entry
 	}
 	return whole
+}
+
+// ErrHeadersTooLarge says that a record cannot be split, because each chunk repeats its key and its headers.
+var ErrHeadersTooLarge = errors.New("the key and the headers leave no room in a chunk")
+
+// ToChunks is the reverse of Join for a record that is too large for one entry. It returns the entries, each of at most size bytes,
+// that one of Pulsar's producers would send as its first message. The time is in ms.
+func (c *RecordContent) ToChunks(producer string, timestamp int64, size int) (entries [][]byte, _ error) {
+	meta := &pulsarpb.MessageMetadata{
+		ProducerName: &producer, SequenceId: new(uint64(0)), PublishTime: new(uint64(timestamp)), Uuid: new(producer + "-0"),
+		UncompressedSize: new(uint32(len(c.Value))), TotalChunkMsgSize: new(int32(len(c.Value))),
+	}
+	if c.Key != nil && utf8.Valid(c.Key) {
+		meta.PartitionKey = new(string(c.Key))
+	} else if c.Key != nil {
+		meta.PartitionKey, meta.PartitionKeyB64Encoded = new(base64.StdEncoding.EncodeToString(c.Key)), new(true)
+	}
+	for _, h := range c.Headers {
+		meta.Properties = append(meta.Properties, &pulsarpb.KeyValue{Key: new(h.Name), Value: new(string(h.Value))})
+	}
+	const framing = 64 // the fields that are still missing, the sizes and the checksum
+	room := size - proto.Size(meta) - framing
+	if room < size/2 {
+		return nil, ErrHeadersTooLarge
+	}
+	room = min(room, len(c.Value)/2+1) // a single chunk would be no chunked message
+	meta.NumChunksFromMsg = new(int32((len(c.Value) + room - 1) / room))
+	for body := range slices.Chunk(c.Value, room) {
+		meta.ChunkId = new(int32(len(entries)))
+		entry, err := entryformat.AppendSection(nil, meta, body)
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, entry)
+	}
+	return entries, nil
 }

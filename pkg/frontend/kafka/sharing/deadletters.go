@@ -144,11 +144,11 @@ func (d *deadLetterSender) write(ctx context.Context, letters []sharepartition.D
 		records[i] = letters[i].RecordContent
 	}
 	batch, err := kafkabatch.Build(records, time.Now().UnixMilli(), codec)
-	if err == nil {
-		err = checkBatchSize(batch, d.Core.Options.MaxMessageSize)
-	}
 	if err != nil {
 		return err
+	}
+	if len(batch) > kafkabatch.MaxInflated {
+		return fmt.Errorf("%w: it has more than %d bytes", kafkaadmin.ErrBatchRefused, kafkabatch.MaxInflated)
 	}
 	return d.Owners.WriteDeadLetters(ctx, *d.to, batch, func() error { return d.WriteDeadLetters(ctx, *d.to, batch) })
 }

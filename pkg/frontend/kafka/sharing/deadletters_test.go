@@ -45,11 +45,11 @@ func withDeadLetters(t *testing.T, test func(*rig)) {
 func (r *rig) lettersIn(topic string) (all []kafkatest.Record) {
 	r.t.Helper()
 	r.pause(11 * time.Second)
-	for {
+	for offset := int64(0); ; offset = all[len(all)-1].Offset + 1 {
 		p := kafkatest.Call[*kmsg.FetchResponse](r.root, &kmsg.FetchRequest{
 			Version: 12, ReplicaID: -1, MaxBytes: 1 << 24, SessionEpoch: -1, Topics: []kmsg.FetchRequestTopic{{
 				Topic:      topic,
-				Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: int64(len(all)), PartitionMaxBytes: 1 << 24}},
+				Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: offset, PartitionMaxBytes: 1 << 24}},
 			}},
 		}).Topics[0].Partitions[0]
 		r.want(p.ErrorCode, 0)
@@ -206,6 +206,18 @@ func TestARecordThatIsTooLargeHoldsUpNoOtherDeadLetter(t *testing.T) {
 		r.wantWaiting(1, "offset 1: the dead-letter topic refuses the record: it has")
 		r.setConfig("dlq", "max.message.bytes", "10000")
 		r.want(r.letters(), "a zip b big")
+	})
+}
+
+func TestTheLargestRecordHasRoomForTheHeadersOfItsLetter(t *testing.T) {
+	withDeadLetters(t, func(r *rig) {
+		r.createDeadLetterTopic("dlq")
+		r.edit(func(p *policy.Policies) { p.Deduplication = new(true) })
+		largest := kafkatest.Record{Key: []byte{0xff}, Value: []byte(strings.Repeat("x", r.Core.Options.MaxMessageSize-100))}
+		r.produceRecords(0, largest)
+		r.rejectAll(0, 1)
+		letters := r.lettersIn("dlq")
+		r.want([]any{len(letters), letters[0].Key, len(letters[0].Value), len(letters[0].Headers)}, []any{1, largest.Key, len(largest.Value), 6})
 	})
 }
 

@@ -90,31 +90,47 @@ func (s *Service) WriteDeadLetters(ctx context.Context, partition naming.TopicNa
 	if !loaded.Policies().Kafka.IsOn(policy.ConfigDeadLetters) {
 		return fmt.Errorf("the dead-letter topic %s needs the config %s=true", partition.Partitioned(), policy.ConfigDeadLetters)
 	}
-	return loaded.PublishDeadLetters(ctx, func(p *serving.Producer) ([]byte, error) { return s.checkBatch(p, batch) })
+	most := s.Core.Options.MaxMessageSize
+	own := loaded.Policies().MaxMessageSize
+	limited := own != nil && *own > 0 && int(*own) < most
+	if limited {
+		most = int(*own)
+	}
+	// A chunked message of Pulsar's is larger than any batch may be, and the headers can make another record so. Such a letter is
+	// stored in chunks, unless the topic has its own limit or asks for a schema, which they would not name.
+	chunked := len(batch) > most && !limited && !*loaded.Policies().SchemaValidation
+	return loaded.PublishDeadLetters(ctx, serving.DeadLetters{Chunked: chunked, Entries: func(p *serving.Producer) ([][]byte, error) {
+		entries, err := s.entriesOf(p, batch, most, chunked)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", kafkaadmin.ErrBatchRefused, err)
+		}
+		return entries, nil
+	}})
 }
 
-// checkBatch returns the batch that is to be stored.
-func (s *Service) checkBatch(p *serving.Producer, batch []byte) ([]byte, error) {
-	policies := p.Loaded.Policies()
-	rules := topicconfig.BatchRules(policies, time.Now().UnixMilli())
+// entriesOf checks a batch, and returns what is to be stored for it.
+func (s *Service) entriesOf(p *serving.Producer, batch []byte, most int, chunked bool) ([][]byte, error) {
+	policies, now := p.Loaded.Policies(), time.Now().UnixMilli()
+	rules := topicconfig.BatchRules(policies, now)
 	if bridge := s.Core.Catalog.Schemas.Bridge; *policies.SchemaValidation && bridge.Active() {
 		rules.Validate = bridge.Validator(p.Loaded.Name, p.SchemaVersion == serving.VersionInRecords)
 	}
 	checked, err := new(kafkabatch.Checker).Check(batch, rules, kafkabatch.MaxInflated)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", kafkaadmin.ErrBatchRefused, err)
+		return nil, err
 	}
 	batch, _ = checked.ToStore(batch)
-	most := s.Core.Options.MaxMessageSize
-	if own := policies.MaxMessageSize; own != nil && *own > 0 {
-		most = min(most, int(*own))
+	switch {
+	case chunked && checked.Records > 1:
+		return nil, errors.New("only a single record is stored in chunks")
+	case !chunked && len(batch) > most:
+		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(batch), most)
+	case !chunked:
+		return [][]byte{batch}, nil
 	}
-	return batch, checkBatchSize(batch, most)
-}
-
-func checkBatchSize(batch []byte, most int) error {
-	if len(batch) > most {
-		return fmt.Errorf("%w: it has %d bytes, and the limit is %d", kafkaadmin.ErrBatchRefused, len(batch), most)
+	var record kafkabatch.RecordContent
+	if err := kafkabatch.Records(batch, func(r kafkabatch.Record) { record = r.Content() }); err != nil {
+		return nil, err
 	}
-	return nil
+	return record.ToChunks(p.InTopic.Name, now, most)
 }
