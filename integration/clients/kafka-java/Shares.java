@@ -22,6 +22,7 @@ public final class Shares {
       Fixture.start("share-groups/by-record", Shares::byRecord);
       Fixture.start("share-groups/expiry-and-renewal", Shares::expiry);
       Fixture.start("share-groups/read-committed", Shares::readCommitted);
+      Fixture.start("share-groups/poison", Shares::poison);
       Fixture.start("share-groups/latest", Shares::latest);
       Fixture.start("share-groups/admin", f -> {
         twoMembers(f);
@@ -133,6 +134,38 @@ public final class Shares {
     }
     Collections.sort(seen);
     Fixture.equal(List.of("0/1", "1/1", "2/1", "2/2", "3/1", "3/2", "3/3"), seen);
+  }
+
+  /** A worker throws on the first record, closes its consumer, and is restarted. That record alone becomes a dead letter. */
+  private static void poison(Fixture f) throws Exception {
+    String letters = "dlq." + f.name;
+    var topic = new NewTopic(letters, Optional.of(1), Optional.empty()).configs(Map.of("errors.deadletterqueue.group.enable", "true"));
+    f.admin().createTopics(List.of(topic)).all().get();
+    prepare(f, 1, 3, "errors.deadletterqueue.topic.name", letters, "errors.deadletterqueue.copy.record.enable", "true");
+    List<String> failures = new ArrayList<>(), handled = new ArrayList<>();
+    while (handled.size() < 2 && failures.size() <= 5) {
+      try (var c = member(f)) {
+        while (handled.size() < 2) {
+          for (var r : some(c)) {
+            if (r.offset() == 0) throw new IllegalStateException("" + r.deliveryCount().get());
+            handled.add(r.value());
+          }
+        }
+        commit(c);
+      } catch (IllegalStateException e) {
+        failures.add(e.getMessage());
+      }
+    }
+    Fixture.equal("[1, 2, 3, 4, 5] [1, 2]", failures + " " + handled);
+    try (var c = new KafkaConsumer<>(f.with("auto.offset.reset", "earliest"), new StringDeserializer(), new StringDeserializer())) {
+      c.assign(List.of(new org.apache.kafka.common.TopicPartition(letters, 0)));
+      List<String> got = new ArrayList<>();
+      Fixture.until("a dead letter", () -> {
+        c.poll(Fixture.POLL).forEach(r -> got.add(r.value() + "/" + new String(r.headers().lastHeader("__dlq.errors.delivery.count").value())));
+        return !got.isEmpty();
+      });
+      Fixture.equal(List.of("0/5"), got);
+    }
   }
 
   /** One member keeps its record by renewing it, while the lock of another's expires. */

@@ -23,7 +23,8 @@ type Position struct {
 	Offsets      map[int32]int64 // by partition
 	Committed    time.Time       // of the latest offset
 	Members      []kafkareaders.Member
-	IsShare      bool // then it has only Owners
+	IsShare      bool // then it has only Owners and Awaited
+	Awaited      bool // see Share
 	Owners       []string
 }
 

@@ -40,6 +40,8 @@ type record struct {
 type Share struct {
 	TopicID []byte   `json:"topicId"`
 	Owners  []string `json:"owners,omitempty"` // of the group
+	// Awaited says that the topic was created after the group had subscribed to its name.
+	Awaited bool `json:"awaited,omitempty"`
 }
 
 // offsets are by group and partition.
@@ -62,7 +64,7 @@ func newRecord(positions []Position, retention time.Duration) *record {
 	var topics []offsets
 	for _, at := range positions {
 		if at.IsShare {
-			r.Shares[at.Group] = Share{at.TopicID[:], at.Owners}
+			r.Shares[at.Group] = Share{at.TopicID[:], at.Owners, at.Awaited}
 			continue
 		}
 		if len(at.Members) > 0 || len(at.Offsets) == 0 {

@@ -131,7 +131,7 @@ func asPublished(positions []group.Position) []groupoffsets.Position {
 	for i, at := range positions {
 		all[i] = groupoffsets.Position{
 			Group: at.Group, Topic: at.Topic.Name, TopicID: at.Topic.ID, Offsets: at.Offsets, Committed: at.Committed,
-			IsShare: at.IsShare, Owners: at.Owners,
+			IsShare: at.IsShare, Awaited: at.Awaited, Owners: at.Owners,
 		}
 		for _, client := range at.Members {
 			all[i].Members = append(all[i].Members, kafkareaders.Member{ClientID: client.ID, Host: client.Host})

@@ -9,7 +9,8 @@ type Position struct {
 	Committed time.Time       // of the latest offset
 	Offsets   map[int32]int64 // by partition
 	Members   []Client        // those that subscribe to the topic, in the order of their ids
-	IsShare   bool            // then it has only Owners
+	IsShare   bool            // then it has only Owners and Awaited
+	Awaited   bool            // the topic was created after the group had subscribed to its name
 	Owners    []string
 }
 
@@ -31,7 +32,10 @@ func (s *Groups) Positions() (all []Position, revision uint64) {
 			all = append(all, at)
 		}
 		for name, id := range g.sharers.topics {
-			all = append(all, Position{Group: g.id, Topic: TopicRef{name, id}, IsShare: true, Owners: g.currentOwners()})
+			awaited, isAwaited := g.sharers.awaited[name]
+			all = append(all, Position{
+				Group: g.id, Topic: TopicRef{name, id}, IsShare: true, Awaited: isAwaited && awaited == id, Owners: g.currentOwners(),
+			})
 		}
 		for name := range g.subscribed {
 			if g.offsets[name] == nil {

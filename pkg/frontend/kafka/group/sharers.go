@@ -17,6 +17,9 @@ type sharers struct {
 	topics  map[string]TopicID // those in which the group may have a subscription
 
 	reserved map[string]time.Time // see ReserveShare; not stored
+	// awaited are the topics that were created after the group had subscribed to their names. It is not stored, because it is needed
+	// only until the members have fetched.
+	awaited map[string]TopicID
 }
 
 type sharer struct {
@@ -99,6 +102,9 @@ func (c *sharers) advance(now time.Time, m *sharer, r *ShareHeartbeat) {
 	reassigned := m.epoch == joinEpoch || !slices.Equal(next.topics, m.topics)
 	changed := reassigned || next.client != m.client || next.rack != m.rack || next.sessionTimeout != m.sessionTimeout ||
 		!slices.Equal(next.names, m.names)
+	if reassigned {
+		c.noteAwaited(next.topics)
+	}
 	*m = next
 	m.expires = c.tickAt(now.Add(m.sessionTimeout))
 	if reassigned {
@@ -107,6 +113,25 @@ func (c *sharers) advance(now time.Time, m *sharer, r *ShareHeartbeat) {
 	}
 	if changed {
 		c.set.changes.sharer(c.id, m)
+	}
+}
+
+// noteAwaited precedes a change of a member's topics.
+func (c *sharers) noteAwaited(topics []Topic) {
+	for _, t := range topics {
+		earlier, known := c.topics[t.Name]
+		if t.Partitions == 0 || known && earlier == t.ID {
+			continue
+		}
+		for _, m := range c.members {
+			known = known || slices.ContainsFunc(m.topics, func(o Topic) bool { return o.Name == t.Name && o.ID != t.ID })
+		}
+		if known {
+			if c.awaited == nil {
+				c.awaited = map[string]TopicID{}
+			}
+			c.awaited[t.Name] = t.ID
+		}
 	}
 }
 

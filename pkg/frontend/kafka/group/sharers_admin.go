@@ -57,6 +57,7 @@ func (c *sharers) isReserved(now time.Time) bool {
 func (c *sharers) forget(now time.Time, t TopicRef) {
 	if id, has := c.topics[t.Name]; has && id == t.ID {
 		delete(c.topics, t.Name)
+		delete(c.awaited, t.Name)
 		c.nextEpoch(now, nil)
 	}
 }

@@ -155,6 +155,25 @@ func TestWhereAGroupBegins(t *testing.T) {
 	}
 }
 
+func TestATopicThatIsCreatedAfterTheSubscriptionIsReadFromItsBeginning(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.want(r.configure(r.root, "share.auto.offset.reset", "latest"), 0)
+		name, topics := brokertest.Parse(r.t, "t"), admin.NewTopicAdmin(&r.Core, nil, false)
+		r.must(topics.Delete(r.t.Context(), name))
+		m := r.client("ann")
+		m.beat = m.heartbeat(0).MemberEpoch
+		for _, value := range []string{"a", "b"} { // the second time, it takes the place of one that the group has read
+			r.must(r.Catalog.CreatePartitions(r.t.Context(), name, 1))
+			r.root = r.dial("root")
+			r.produce(0, value)
+			r.want(m.heartbeat(m.beat).ErrorCode, 0)
+			m.epoch = 0
+			r.want(m.fetch(9), value+"1")
+			r.must(topics.Delete(r.t.Context(), name))
+		}
+	})
+}
+
 func TestANewPartitionIsReadFromItsBeginning(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.edit(func(p *policy.Policies) { p.Retention = nil })

@@ -157,7 +157,7 @@ func (r *request) openShare(ctx context.Context, a *Answer, grants int64) error 
 	if err := r.admit(ctx, a.Key, loaded.Name); err != nil {
 		return err
 	}
-	p, err := loaded.OpenShare(ctx, r.session.group, func() (int64, error) { return r.firstOffset(ctx, a.source.Log()) })
+	p, err := loaded.OpenShare(ctx, r.session.group, func() (int64, error) { return r.firstOffset(ctx, a.source) })
 	if err != nil {
 		return err
 	}
@@ -167,11 +167,17 @@ func (r *request) openShare(ctx context.Context, a *Answer, grants int64) error 
 }
 
 // firstOffset returns where a group begins in a partition.
-func (r *request) firstOffset(ctx context.Context, log *offsetlog.Log) (int64, error) {
+func (r *request) firstOffset(ctx context.Context, from Source) (int64, error) {
 	if !r.AllShare() {
 		return 0, errOlderBrokers
 	}
 	settings, err := r.Configs.Fresh(ctx, r.session.group)
+	log := from.Log()
+	// All records of a topic that the group has waited for are later than its subscription, whenever the members first fetch.
+	share, _ := r.Core.Topics.Groups.Share(from.Loaded().Name.Partitioned().String(), r.session.group)
+	if share.Awaited && settings.Back == groupconfig.Latest {
+		settings.Back = groupconfig.Earliest
+	}
 	end := log.Tail().Limit(settings.Committed) // before the search, so that a record which comes in between is not passed over
 	switch {
 	case err != nil || settings.Back == groupconfig.Latest:

@@ -232,7 +232,7 @@ func (m *member) heartbeat(epoch int32) *kmsg.ShareGroupHeartbeatResponse {
 		req.SubscribedTopicNames = []string{"t"}
 	}
 	resp := kafkatest.Call[*kmsg.ShareGroupHeartbeatResponse](m.c, req)
-	if resp.Assignment != nil {
+	if resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0 {
 		m.topic, m.beat = resp.Assignment.TopicPartitions[0].TopicID, resp.MemberEpoch
 	}
 	return resp
