@@ -60,10 +60,15 @@ func (w *worker) run() {
 }
 
 func (w *worker) hasBacklog(topic string) bool {
-	var stats adminclient.TopicStats
-	testkit.AllSucceed(w.t, json.Unmarshal([]byte(w.rest("GET", "persistent/"+topic+"/partitioned-stats", "")), &stats))
-	group, begun := stats.Subscriptions[w.group]
+	group, begun := w.shareStats(topic, w.group)
 	return !begun || group.MsgBacklog > 0
+}
+
+func (s *groupSite) shareStats(topic, groupID string) (_ adminclient.SubscriptionStats, begun bool) {
+	var stats adminclient.TopicStats
+	testkit.AllSucceed(s.t, json.Unmarshal([]byte(s.rest("GET", "persistent/"+topic+"/partitioned-stats", "")), &stats))
+	group, begun := stats.Subscriptions[groupID]
+	return group, begun
 }
 
 func (w *worker) handle(fetches kgo.Fetches) bool {
@@ -181,6 +186,7 @@ func TestFailingWorkersOnACluster(t *testing.T) {
 	s.namespaceOn(s.brokers[1], "public/two")
 	t.Run("while both brokers run", func(t *testing.T) {
 		t.Run("poison", func(t *testing.T) { s.in(t).poisonTakesNoRecordOfAnotherBroker() })
+		t.Run("isolation", func(t *testing.T) { s.in(t).isolationCoversBothBrokers() })
 		t.Run("Pulsar's messages", func(t *testing.T) { s.in(t).pulsarsMessagesBecomeDeadLetters() })
 	})
 	s.deadLettersOutliveTheirBroker()
@@ -205,6 +211,39 @@ func (s *groupSite) poisonTakesNoRecordOfAnotherBroker() {
 	slices.Sort(w.handled)
 	if got := fmt.Sprint(lost, w.handled); got != "[poison0 poison1] [a0 a1 b0 b1 c0 c1]" {
 		s.t.Errorf("the dead letters and the handled records are %s", got)
+	}
+}
+
+// isolationCoversBothBrokers has a record wait for its last delivery at each broker, and a member that fetches from both.
+func (s *groupSite) isolationCoversBothBrokers() {
+	const id = "isolated"
+	topics := []string{"public/one/i", "public/two/i"}
+	beginAtEarliest(s.ctx(), s.t, s.client(), id)
+	configureGroup(s.ctx(), s.t, s.client(), id, "share.delivery.count.limit", "2")
+	for _, topic := range topics {
+		s.createWith(topic)
+		s.writeBatch(topic, "r")
+	}
+	await := func(what string, members int, held int64) {
+		testkit.AwaitTrue(s.t, what, func() bool {
+			one, _ := s.shareStats(topics[0], id)
+			other, _ := s.shareStats(topics[1], id)
+			return len(one.Consumers)+len(other.Consumers) == 2*members && one.UnackedMessages+other.UnackedMessages >= held
+		})
+	}
+	first := s.client(kgo.ShareGroup(id), kgo.ConsumeTopics(topics...))
+	await("the first member holds both records", 1, 2)
+	first.Close()
+	await("it has left", 0, 0)
+
+	second := s.client(kgo.ShareGroup(id), kgo.ConsumeTopics(topics...))
+	defer second.Close()
+	await("the second member holds a record", 1, 1)
+	time.Sleep(200 * time.Millisecond) // for the other broker to make a mistake
+	for range topics {
+		if fetches := second.PollFetches(s.ctx()); fetches.NumRecords() != 1 {
+			s.t.Fatalf("the member got %d records at once: %v", fetches.NumRecords(), fetches.Err())
+		}
 	}
 }
 
