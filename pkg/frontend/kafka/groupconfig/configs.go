@@ -147,7 +147,7 @@ func (r *Record) Change(op kmsg.IncrementalAlterConfigOp, name string, value *st
 	r.DeadLettersChanged = r.DeadLettersChanged || name == DeadLetterTopic || name == CopyRecord
 	switch {
 	case !slices.ContainsFunc(definitionTable, func(d definition) bool { return d.name == name }):
-		return fmt.Errorf("%w: groups have no config %.100q here; they have those that begin with share. or errors.deadletterqueue.",
+		return fmt.Errorf("%w: groups have no config %.100q here; they have share.* and errors.deadletterqueue.*",
 			topicconfig.ErrInvalid, name)
 	case op == kmsg.IncrementalAlterConfigOpDelete:
 		delete(c, name)

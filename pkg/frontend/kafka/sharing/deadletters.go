@@ -20,10 +20,12 @@ import (
 // sendTimeout bounds the work on one batch of dead letters.
 const sendTimeout = 30 * time.Second
 
-// causeTexts are those of Kafka, which programs may compare.
-var causeTexts = map[sharestate.Cause]string{
-	sharestate.Rejected:     "Offset rejected by client.",
-	sharestate.LimitReached: "Offset delivery count exceeded the threshold.",
+// causeText returns the value that Kafka gives the header, since programs may compare it.
+func causeText(cause sharestate.Cause) string {
+	if cause == sharestate.Rejected {
+		return "Offset rejected by client."
+	}
+	return "Offset delivery count exceeded the threshold."
 }
 
 // deadLetterSender is one attempt to write the dead letters of a group in a partition.
@@ -113,7 +115,7 @@ func (d *deadLetterSender) addHeaders(l *sharepartition.DeadLetter) {
 	l.SetHeader("__dlq.errors.offset", strconv.FormatInt(l.Offset, 10))
 	l.SetHeader("__dlq.errors.group", d.from.Group)
 	l.SetHeader("__dlq.errors.delivery.count", strconv.Itoa(int(l.Deliveries)))
-	l.SetHeader("__dlq.errors.message", causeTexts[l.Cause])
+	l.SetHeader("__dlq.errors.message", causeText(l.Cause))
 }
 
 // send writes letters and finishes their records. If the topic refuses the batch, it tries each half.

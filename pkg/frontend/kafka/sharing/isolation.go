@@ -68,13 +68,13 @@ func (r *request) takeTurn(ctx context.Context, f *sharepartition.Fetch) turn {
 	if s.holdsIsolated() {
 		return heldBack
 	}
-	isolates, stalledElsewhere := r.needsIsolation(), false
+	isolates := r.needsIsolation()
 	if isolates {
 		elsewhere := r.reserve(ctx, s)
 		if elsewhere.Busy {
 			return heldBack
 		}
-		stalledElsewhere = elsewhere.Stalled
+		f.Stalled = elsewhere.Stalled || i.stalled.Load()
 	} else {
 		i.lease.giveBack()
 	}
@@ -84,6 +84,12 @@ func (r *request) takeTurn(ctx context.Context, f *sharepartition.Fetch) turn {
 	case <-ctx.Done():
 		return heldBack
 	}
+	return r.takeUnlessReserved(ctx, f, isolates)
+}
+
+// takeUnlessReserved needs the token of isolation.taking.
+func (r *request) takeUnlessReserved(ctx context.Context, f *sharepartition.Fetch, isolates bool) turn {
+	s, i := r.session, r.session.isolation
 	// If two brokers want the same member, the one with the lower id goes first.
 	first, isReserved := r.reserved.firstBroker(s.sessionKey)
 	if s.holdsIsolated() || isolates && (s.holdsRecords() || isReserved && first < r.Core.Options.ID) {
@@ -91,7 +97,7 @@ func (r *request) takeTurn(ctx context.Context, f *sharepartition.Fetch) turn {
 	}
 	var in *sharepartition.Partition
 	if isolates {
-		f.Isolated, f.Stalled = true, stalledElsewhere || i.stalled.Load()
+		f.Isolated = true
 		in = r.takeFromAll(ctx, f)
 		f.Isolated = false
 	}
