@@ -173,6 +173,7 @@ public final class Shares {
     prepare(f, 1, 1, "share.record.lock.duration.ms", "25000"); // longer than a member takes to join
     try (var renewing = explicit(f); var silent = explicit(f); var heir = explicit(f)) {
       var kept = some(renewing).get(0);
+      Thread.sleep(2000); // its client may have sent another fetch, which would take the next record until fetch.max.wait.ms is over
       f.send(f.producer(), 1, 2, 1);
       var lost = some(silent).get(0);
       Fixture.equal("1", lost.value());
