@@ -167,8 +167,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Some backups lack {{ $value }} ledgers"
+          summary: "Backups lack {{ $value }} ledgers or manifests"
           description: geminga stores list names those backups. The alert ends when they are deleted or have expired.
+
+      - alert: GemingaObjectsNotDeleted
+        expr: max(geminga_backup_failing{work="collect"}) by (job) > 0
+        for: 3h
+        labels: {severity: warning}
+        annotations:
+          summary: Old backups and unneeded objects are not being deleted
+          description: The object stores keep growing. geminga stores list says why.
 
       - alert: GemingaBackupTooOld
         expr: min(geminga_backup_age_seconds) by (job) > 2 * max(geminga_backup_interval_seconds > 0) by (job) + 600

@@ -105,12 +105,13 @@ func TestABackupRestoresEverythingOrAPart(t *testing.T) {
 
 	t.Log("the source keeps what the other holds, until it releases that")
 	holder := decoded[backupList](restored.user, "backup", "list").Cluster
-	testkit.WantLine(t, source.ok("backup", "list"), "The cluster "+holder+" was restored from")
+	testkit.WantLine(t, source.ok("backup", "list"), "The cluster "+holder+" was restored or cloned from")
 	source.ok("topics", "delete", "orders", "clicks", "copy", "--force", "--yes")
 	source.ok("backup", "delete", id, "--yes")
 	restored.ok("produce", "orders", "11")
 	restored.prints(numbers(4, 11), "consume", "orders", "billing", "--drain")
 	restored.prints("8\n9\n18\n19\n", "tail", "clicks", "--offset", "8")
+	source.fails(6, "still running", "backup", "release", holder, "--yes")
 	restored.proc.Kill()
 	source.fails(2, "add --yes", "backup", "release", holder)
 	source.ok("backup", "release", holder, "--yes")

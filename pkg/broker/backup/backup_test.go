@@ -176,7 +176,9 @@ func TestVerifyFindsEachDamagedOrMissingObject(t *testing.T) {
 			data, err := objectstore.ReadAll(t.Context(), s.objects, key)
 			s.must(err)
 			s.objects.Damage(key)
-			s.refuses(verify, key)
+			if job := s.try(verify); job.Error == "" || !strings.Contains(fmt.Sprint(job.Error, job.Missing), key) {
+				t.Errorf("the damage of %s is reported as %q, with %+v", key, job.Error, job.Missing)
+			}
 			s.must(s.objects.Delete(t.Context(), key))
 			if s.try(verify).Error == "" || s.try(restoring(verify.Backup, orders, fmt.Sprint(orders, i))).Error == "" {
 				t.Errorf("%s is not missed", key)

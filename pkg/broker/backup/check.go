@@ -204,7 +204,7 @@ func (s *Service) check(ctx context.Context, also func(*need) bool, p *progress)
 // checkRoutinely is check without the older backups, unless damage is known. Their manifests would cost most of its time, and the
 // background verification reads them too.
 func (s *Service) checkRoutinely(ctx context.Context) error {
-	if len(s.knownLosses()) > 0 {
+	if len(s.knownLosses()) > 0 || len(s.KnownStatus().DamagedBackups) > 0 {
 		_, err := s.check(ctx, none, &progress{})
 		return err
 	}
@@ -236,7 +236,10 @@ func (s *Service) checkInventory(ctx context.Context, inv *inventory, suspect fu
 	}
 	c.forgetUnneeded(ctx, inv)
 	err = errors.Join(inv.unread, c.err())
-	return &c.Checked, errors.Join(err, s.editStatus(ctx, func(st *Status) { st.Checked, st.CheckError = time.Now(), textOf(err) }))
+	return &c.Checked, errors.Join(err, s.editStatus(ctx, func(st *Status) {
+		st.Checked, st.CheckError = time.Now(), textOf(err)
+		st.noteInventory(inv)
+	}))
 }
 
 func none(*need) bool { return false }

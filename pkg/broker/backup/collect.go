@@ -40,6 +40,7 @@ type collection struct {
 	request Request
 	taken   history
 	seen    map[string]bool // the ids of the backups that stay
+	damaged []BackupIn
 }
 
 // collect deletes what a request names, and what nothing needs in any store. It notes how that went.
@@ -57,6 +58,7 @@ func (s *Service) collect(ctx context.Context, l *lease, r Request) (*Collected,
 	}
 	return &c.Collected, errors.Join(err, s.editStatus(ctx, func(st *Status) {
 		st.Collected, st.CollectError = time.Now(), textOf(err)
+		st.noteDamaged(c.damaged...)
 		if errors.Is(err, tiering.ErrForked) {
 			st.CollectError = "" // the fork is shown by itself, and for just as long as it lasts
 		}
@@ -83,7 +85,10 @@ func (c *collection) checkRequest(ctx context.Context) error {
 		if err == nil && len(o.holdsBy(holds, r.Holder)) == 0 {
 			return errNoHolds
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return c.service.env.Stores.History.CheckNotRunning(ctx, p, r.Holder)
 	}
 	if slices.ContainsFunc(o.Backups, func(b manifest.Summary) bool { return b.ID == r.Backup }) {
 		return nil
@@ -254,7 +259,7 @@ func (c *collector) markBackups(ctx context.Context) error {
 	}
 	for _, b := range others {
 		if err := manifest.ReadSummary(ctx, c.place, b); err != nil {
-			return fmt.Errorf("backup %s: %w", b.ID, err)
+			return c.unreadable(b, err)
 		}
 	}
 	kept := c.alwaysKept(others)
@@ -265,7 +270,7 @@ func (c *collector) markBackups(ctx context.Context) error {
 		}
 		m, err := manifest.Read(ctx, c.place, b)
 		if err != nil {
-			return fmt.Errorf("backup %s: %w", b.ID, err)
+			return c.unreadable(b, err)
 		}
 		c.seen[b.ID] = true
 		c.mark(m.Ledgers()...)
@@ -273,6 +278,14 @@ func (c *collector) markBackups(ctx context.Context) error {
 	unfinished, _, err := manifest.ReadUnfinished(ctx, c.place, c.place.Cluster)
 	c.mark(unfinished...)
 	return err
+}
+
+// unreadable ends the collection, because nothing else says which objects that backup needs.
+func (c *collector) unreadable(b *manifest.Summary, err error) error {
+	if archive.IsDamage(err) {
+		c.damaged = append(c.damaged, BackupIn{c.place.Name, b.ID})
+	}
+	return fmt.Errorf("backup %s: %w", b.ID, err)
 }
 
 // alwaysKept returns the newest backup, the newest of this history, and the newest from which nothing was missing.
@@ -303,7 +316,7 @@ func (c *collector) deleteBackups(ctx context.Context) error {
 		}
 		c.Backups = append(c.Backups, b.ID)
 	}
-	return c.updateLast(ctx)
+	return errors.Join(c.updateLast(ctx), c.service.forgetDeleted(ctx, c.place.Name, c.Backups))
 }
 
 // updateLast keeps the age of the last backup from being that of one which is gone.

@@ -310,3 +310,25 @@ func TestAStoreThatDoesNotWorkIsAProblem(t *testing.T) {
 		}
 	}
 }
+
+func TestADamagedManifestIsNamedUntilItsBackupIsDeleted(t *testing.T) {
+	withEachHarm(t, "manifest", func(t *testing.T, harm func(*storetest.Store, string)) {
+		s := offloaded(t)
+		id := s.backUp()
+		s.backUp()
+		harm(s.objects, "backups/a/"+id+".manifest")
+		brokertest.Elapse(70 * time.Minute)
+		_, warnings := s.Backups.Findings(t.Context(), true)
+		if !strings.Contains(strings.Join(warnings, "\n"), "geminga backup delete "+id) {
+			t.Errorf("the warnings are %q", warnings)
+		}
+		if listed := s.backups(); len(listed[0].Warnings) != 1 || len(listed[1].Warnings) != 0 {
+			t.Errorf("the backups are listed as %+v", listed)
+		}
+		s.refuses(backup.Request{Kind: backup.Repair}, id)
+		s.deleteBackup(id)
+		if _, warnings := s.Backups.Findings(t.Context(), true); len(warnings) > 0 {
+			t.Errorf("after the deletion the warnings are %q", warnings)
+		}
+	})
+}

@@ -13,7 +13,7 @@ import (
 )
 
 // decide carries out an operator's decision about who owns objects. It is for the holder of the lease.
-func (s *Service) decide(ctx context.Context, r *Request, p *progress) error {
+func (s *Service) decide(ctx context.Context, r *Request, p *progress, result *Result) error {
 	stores := s.env.Stores
 	if err := stores.CheckUpgraded(); err != nil {
 		return err
@@ -39,7 +39,12 @@ func (s *Service) decide(ctx context.Context, r *Request, p *progress) error {
 	p.begin(step{text: "waiting for the other cluster to answer"})
 	switch r.Kind {
 	case Adopt:
-		return stores.History.Adopt(ctx, places, r.Cluster)
+		displaced, err := stores.History.Adopt(ctx, places, r.Cluster)
+		for _, other := range displaced {
+			result.Notes = append(result.Notes, fmt.Sprintf("The cluster %s had adopted them before, and does not delete them any more. "+
+				"It keeps the objects that it needs.", other))
+		}
+		return err
 	case Disown:
 		return stores.History.Disown(ctx, places, r.Cluster)
 	}
@@ -99,8 +104,8 @@ func (s *Service) checkForked(ctx context.Context) error {
 		err = s.env.Stores.History.CheckSole(ctx, places[i])
 	}
 	if err == nil {
-		return fmt.Errorf("%w: this cluster knows of no other copy of itself. If it is a clone of a cluster that is stopped, "+
-			"add --force", ErrBadRequest)
+		return fmt.Errorf("%w: this cluster knows of no other copy of itself. If it has already separated, nothing is left to "+
+			"do. If it is a new clone of a cluster that is stopped, add --force", ErrBadRequest)
 	}
 	if errors.Is(err, tiering.ErrForked) {
 		return nil

@@ -289,3 +289,22 @@ func TestAnAdoptedClusterComesBack(t *testing.T) {
 		})
 	}
 }
+
+// To ask whether a cluster runs, another deletes its markers. Those of its stopped clone must not be lost by that.
+func TestARefusedDecisionKeepsTheSignsOfAStoppedClone(t *testing.T) {
+	for _, r := range []backup.Request{adopting("a"), {Kind: backup.Release, Holder: "a"}} {
+		t.Run(string(r.Kind), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				other := newSite(t, "b", &storetest.Store{})
+				other.publish(orders, 0, 2)
+				original := newSite(t, "a", other.objects)
+				original.do(restoring(other.backUp(), "", ""))
+				clone := original.snapshot().started()
+				brokertest.Elapse(2 * time.Minute)
+				clone.crash()
+				other.refuses(r, "still running")
+				original.wantProblem("has forked")
+			})
+		})
+	}
+}

@@ -37,6 +37,8 @@ type StoreHealth struct {
 	// DependsOn are the clusters whose objects this one needs, and which it has not adopted.
 	DependsOn []string `json:"dependsOn,omitempty"`
 	Adopted   []string `json:"adopted,omitempty"`
+	// HeldBy are the other clusters that keep this one from deleting objects of those that it has adopted.
+	HeldBy []string `json:"heldBy,omitempty"`
 }
 
 func (s *Service) knownLosses() (all []manifest.Loss) {
@@ -73,6 +75,9 @@ func (s *Service) findingsIn(state *tiering.State) (problems, warnings []string)
 				"geminga stores move %[1]s %s", name, move.To))
 		}
 	}
+	if of, in, wanted := s.secondCopies(state); wanted && s.env.Stores.Overlap(of, in) {
+		warnings = append(warnings, fmt.Sprintf("the stores %q and %q are in the same place, so neither has a second copy for the other", in, of))
+	}
 	byLive := map[bool][]manifest.Loss{}
 	for _, loss := range s.knownLosses() {
 		byLive[loss.Live] = append(byLive[loss.Live], loss)
@@ -89,6 +94,10 @@ func (s *Service) findingsIn(state *tiering.State) (problems, warnings []string)
 }
 
 func (st Status) warnings() (all []string) {
+	for _, b := range st.DamagedBackups {
+		all = append(all, fmt.Sprintf("the backup %s cannot be restored, because its manifest is damaged or missing. No objects are deleted "+
+			"until you put the manifest back, or run: geminga backup delete %[1]s --store %s", b.ID, b.Store))
+	}
 	for _, failure := range []struct{ what, why string }{
 		{"the last backup has failed", st.LastError},
 		{"unneeded objects are not being deleted", st.CollectError},
@@ -143,6 +152,10 @@ func (s *Service) describeRelations(ctx context.Context, state *tiering.State, h
 	for _, hold := range holds {
 		if hold.Holder == state.ID && !slices.Contains(h.Adopted, hold.Source) && !slices.Contains(h.DependsOn, hold.Source) {
 			h.DependsOn = append(h.DependsOn, hold.Source)
+		}
+		isOther := hold.Holder != state.ID && !slices.Contains(h.Adopted, hold.Holder)
+		if isOther && slices.Contains(h.Adopted, hold.Source) && !slices.Contains(h.HeldBy, hold.Holder) {
+			h.HeldBy = append(h.HeldBy, hold.Holder)
 		}
 	}
 	return err

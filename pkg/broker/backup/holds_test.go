@@ -163,3 +163,13 @@ func TestADeletionOfAHoldThatComesLateDoesNoHarm(t *testing.T) {
 		})
 	}
 }
+
+func TestTheHoldsOfARunningClusterAreNotReleased(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		source, holder := holding(t)
+		source.refuses(backup.Request{Kind: backup.Release, Holder: "holder"}, "still running")
+		source.collect()
+		holder.wantProblem("")
+		holder.want(orders, 0, 2)
+	})
+}

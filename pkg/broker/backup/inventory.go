@@ -100,6 +100,8 @@ type inventory struct {
 	onBookies map[ledger.ID]ledgerlist.Ledger
 	// unread says which backups are missing from it.
 	unread error
+	// damaged are those of them whose manifests are damaged or missing.
+	damaged []BackupIn
 	// partial says that it lacks the older backups.
 	partial bool
 }
@@ -144,14 +146,14 @@ func (s *Service) readNewest(ctx context.Context, backups int) (*inventory, erro
 	}
 	names, err := s.env.Stores.InUse(ctx)
 	for _, name := range names {
-		if err := s.addBackups(ctx, inv.needs, name, backups); err != nil {
+		if err := s.addBackups(ctx, inv, name, backups); err != nil {
 			inv.unread = errors.Join(inv.unread, fmt.Errorf("the backups in the store %q: %w", name, err))
 		}
 	}
 	return inv, err
 }
 
-func (s *Service) addBackups(ctx context.Context, all needs, store string, newest int) error {
+func (s *Service) addBackups(ctx context.Context, inv *inventory, store string, newest int) error {
 	p, err := s.env.Stores.Recognize(ctx, store)
 	if err != nil {
 		return err
@@ -165,9 +167,12 @@ func (s *Service) addBackups(ctx context.Context, all needs, store string, newes
 		b := &owned.Backups[i]
 		switch m, err := readBackup(ctx, p, b); {
 		case err == nil:
-			all.addBackup(p.Name, b.ID, m)
+			inv.needs.addBackup(p.Name, b.ID, m)
 		case !isPruned(ctx, p, b):
 			errs = append(errs, fmt.Errorf("backup %s: %w", b.ID, err))
+			if archive.IsDamage(err) {
+				inv.damaged = append(inv.damaged, BackupIn{p.Name, b.ID})
+			}
 		}
 	}
 	return errors.Join(errs...)

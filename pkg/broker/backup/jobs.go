@@ -253,7 +253,7 @@ var causeTable = []struct {
 	{"repaired", []error{errRepaired}},
 	{"notFound", []error{manifest.ErrNoBackup, restore.ErrNothing, errNoHolds, tiering.ErrNoCluster, tiering.ErrUnknownStore}},
 	{"inTheWay", []error{restore.ErrInTheWay}},
-	{"invalid", []error{restore.ErrBadScope, ErrBadRequest, tiering.ErrBadMove, tiering.ErrBadAdoption, ledger.ErrLargeIDs}},
+	{"invalid", []error{restore.ErrBadScope, ErrBadRequest, tiering.ErrBadMove, tiering.ErrBadAdoption, tiering.ErrSamePlace, ledger.ErrLargeIDs}},
 	{"conflict", []error{tiering.ErrForked, tiering.ErrStillRunning}},
 }
 
@@ -304,7 +304,7 @@ func (s *Service) doWithLease(ctx context.Context, l *lease, r *Request, p *prog
 	case AcceptLoss:
 		err = s.acceptLoss(ctx, r, p, result)
 	default:
-		err = s.decide(ctx, r, p)
+		err = s.decide(ctx, r, p, result)
 	}
 	return err
 }

@@ -48,14 +48,15 @@ func (s *Service) setUpStoreMetrics(meter metric.Meter) error {
 	forked, noForked := meter.Int64ObservableGauge("geminga.store.forked", metric.WithUnit("{fork}"), metric.WithDescription(
 		"1 while a clone or a rollback keeps the cluster from deleting objects."))
 	damaged, noDamaged := meter.Int64ObservableGauge("geminga.store.damaged", metric.WithUnit("{ledger}"), metric.WithDescription(
-		"Ledgers with damaged or missing objects that no other copy could replace, by what needs them: topic, or only backup."))
+		"Ledgers with damaged or missing objects that no other copy could replace, by what needs them: topic, or only backup. "+
+			"A backup with a damaged manifest counts as one."))
 	repaired, noRepaired := meter.Int64ObservableCounter("geminga.store.repaired", metric.WithUnit("{ledger}"), metric.WithDescription(
 		"Ledgers whose damaged or missing objects this broker has replaced."))
 	age, noAge := meter.Int64ObservableGauge("geminga.store.verified.age", metric.WithUnit("s"), metric.WithDescription(
 		"Time since the beginning of the last background verification that has read every object."))
 	_, err := meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		o.ObserveInt64(forked, int64(min(len(textOf(s.env.Stores.KnownState().Fork())), 1)))
-		counts := map[string]int64{"topic": 0, "backup": 0}
+		counts := map[string]int64{"topic": 0, "backup": int64(len(s.KnownStatus().DamagedBackups))}
 		for _, loss := range s.knownLosses() {
 			if loss.Live {
 				counts["topic"]++

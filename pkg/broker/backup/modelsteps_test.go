@@ -23,8 +23,8 @@ func (w *world) step() {
 	choose(w,
 		w.write, w.write, w.write, w.write, w.write, w.deleteTopic, w.pause, w.pause, w.pauseWithFaults,
 		w.backUp, w.backUp, w.backUp, w.prune, w.prune, w.restorePart, w.restoreElsewhere,
-		w.takeSnapshot, w.rollBack, w.rollBackSoon, w.clone, w.cloneAndDelete, w.stop,
-		w.takeOver, w.separate, w.adopt, w.move, w.damage, w.damage, w.wantMessages,
+		w.takeSnapshot, w.rollBack, w.rollBackSoon, w.clone, w.cloneAndDelete, w.cloneAndSeparate, w.stop,
+		w.takeOver, w.separate, w.adopt, w.release, w.move, w.damage, w.damage, w.repairAfterRollback, w.wantMessages,
 	)(h)
 }
 
@@ -256,6 +256,30 @@ func (w *world) cloneAndDelete(h *history) {
 	w.prune(clone)
 }
 
+// cloneAndSeparate lets the original delete what only its clone still needs.
+func (w *world) cloneAndSeparate(h *history) {
+	if len(w.living) >= maxLiving {
+		return
+	}
+	w.write(h)
+	w.pause(h)
+	w.takeSnapshot(h)
+	w.separate(w.revive(w.snapshots[len(w.snapshots)-1], true))
+	w.deleteTopic(h)
+	w.prune(h)
+}
+
+// repairAfterRollback harms objects while two histories have other messages under the same ledger ids.
+func (w *world) repairAfterRollback(h *history) {
+	w.rollBackSoon(h)
+	for range 3 {
+		w.damage(h)
+	}
+	h = w.living[len(w.living)-1]
+	w.wantMessages(h)
+	w.drill()
+}
+
 func (w *world) stop(h *history) {
 	if len(w.living) == 1 {
 		return
@@ -299,6 +323,13 @@ func (w *world) adopt(h *history) {
 	if cluster := choose(w, clusters...); !w.sleeps(cluster) {
 		w.run(h, backup.Request{Kind: choose(w, backup.Adopt, backup.Adopt, backup.Disown), Cluster: cluster},
 			"conflict", "invalid", "notFound")
+	}
+}
+
+// release is tried on running clusters, which must lose nothing by it.
+func (w *world) release(h *history) {
+	if holder := choose(w, w.living...); !holder.stopped {
+		w.run(h, backup.Request{Kind: backup.Release, Holder: holder.state().ID}, "conflict", "notFound")
 	}
 }
 

@@ -78,6 +78,12 @@ func (m *mover) begin(ctx context.Context, p *progress) error {
 	if err := m.openOld(ctx, state); err != nil {
 		return err
 	}
+	if err := stores.CheckSeparate(ctx, r.From, r.To, m.from != nil); err != nil {
+		return err
+	}
+	if stores.SameBucket(r.From, r.To) {
+		m.note("Both stores are in one bucket. Do not delete the bucket, but only the folder %s.", stores.Address(r.From))
+	}
 	to, err := stores.Recognize(ctx, r.To)
 	if err != nil {
 		return err
@@ -102,7 +108,7 @@ func (m *mover) openOld(ctx context.Context, state *tiering.State) error {
 	case err == nil:
 		m.from = &tiering.Place{Store: store, Name: name, Cluster: state.ID}
 	case m.request.Lost:
-		m.note("The store %q does not work, so its backups were not moved: %v", name, err)
+		m.note("The store %q does not work, so its backups were not moved. Take a new backup.", name)
 	case !state.Left(name) || state.Moves[name].Unfinished:
 		return fmt.Errorf("%w. If the store is lost for good, add --lost", err)
 	}

@@ -185,3 +185,20 @@ func TestAPruneDoesNotCountBytesThatStayAsVersions(t *testing.T) {
 		}
 	})
 }
+
+func TestAMoveToTheSamePlaceIsRefused(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := offloaded(t)
+		s.changes = append(s.changes, func(o *brokertest.Options) {
+			o.Tiering.Stores = append(o.Tiering.Stores, tiering.Store{Name: "new", Store: s.objects})
+		})
+		s.restart()
+		s.refuses(moving, "not separate")
+		lost := moving
+		lost.Lost = true
+		s.refuses(lost, "not separate")
+		s.wantNoObjects("probe")
+		s.wantProblem("")
+		s.want(orders, 0, 6)
+	})
+}

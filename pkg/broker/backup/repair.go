@@ -272,7 +272,7 @@ func (n *need) losses(u *unrepaired) (all []manifest.Loss) {
 			byList[user.list] = i
 			all = append(all, manifest.Loss{
 				Name: manifest.NameOf(user.list), Ledger: n.ledger.ID, Store: n.ledger.Copy.Store, Series: n.ledger.Copy.Series,
-				Reason: fmt.Sprintf("%.600s", u),
+				Bytes: n.ledger.Bytes, Reason: fmt.Sprintf("%.600s", textOf(u)),
 			})
 		}
 		loss := &all[i]

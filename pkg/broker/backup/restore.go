@@ -77,7 +77,7 @@ func (s *Service) restore(ctx context.Context, l *lease, r *Request, p *progress
 		p.add(1)
 	})
 	s.env.Logger.Info("backup restored", "id", b.summary.ID, "only", r.Only, "as", r.As, "partitions", len(plan.Partitions))
-	notes := slices.Concat(b.summary.Warnings, plan.Notes, s.afterRestore(ctx, b, len(plan.Ledgers) > 0))
+	notes := slices.Concat(b.summary.Warnings, plan.Notes, s.afterRestore(ctx, b, plan.Ledgers))
 	result.Backup, result.Restored, result.Missing = b.summary, &Restored{len(plan.Partitions), plan.Bytes, notes}, missing
 	if len(missing) > 0 {
 		_, _ = s.check(ctx, isAmong(missing), p) // it records the losses; if it fails, the next one does
@@ -133,8 +133,8 @@ func (s *Service) findMissing(ctx context.Context, b *opened, plan *restore.Plan
 }
 
 // afterRestore begins the second copy of the restored ledgers, and returns what the operator has left to do.
-func (s *Service) afterRestore(ctx context.Context, b *opened, hasLedgers bool) (notes []string) {
-	if !hasLedgers {
+func (s *Service) afterRestore(ctx context.Context, b *opened, restored []ledgerlist.Ledger) (notes []string) {
+	if len(restored) == 0 {
 		return nil
 	}
 	if of, in, wanted := s.secondCopies(b.state); wanted && of == b.place.Name {
@@ -143,9 +143,19 @@ func (s *Service) afterRestore(ctx context.Context, b *opened, hasLedgers bool) 
 		notes = append(notes, fmt.Sprintf("The brokers now copy the restored messages to the store %q, so that there are two copies. "+
 			"geminga stores repair waits for that.", in))
 	}
-	if source := b.summary.Cluster; source != b.place.Cluster {
-		if adoptions, err := tiering.AdoptionsIn(ctx, b.place); err == nil && !slices.Contains(adoptions.Adopted, source) {
-			notes = append(notes, "If the cluster that took this backup is gone for good, run: geminga stores adopt "+source)
+	adoptions, err := tiering.AdoptionsIn(ctx, b.place)
+	if err != nil {
+		return notes
+	}
+	named := append(adoptions.Adopted, b.place.Cluster)
+	if source := b.summary.Cluster; !slices.Contains(named, source) {
+		named = append(named, source)
+		notes = append(notes, "If the cluster that took this backup is gone for good, run: geminga stores adopt "+source)
+	}
+	for i := range restored {
+		if source := restored[i].Copy.Cluster; !slices.Contains(named, source) {
+			named = append(named, source)
+			notes = append(notes, "The backup also has messages of an earlier cluster. If that one is gone too, run: geminga stores adopt "+source)
 		}
 	}
 	return notes

@@ -76,6 +76,8 @@ type Status struct {
 	// Checked is when the stores were last asked for all that the cluster needs.
 	Checked    time.Time `json:"checked,omitzero"`
 	CheckError string    `json:"checkError,omitempty"`
+	// DamagedBackups are those whose manifests cannot be read.
+	DamagedBackups []BackupIn `json:"damagedBackups,omitempty"`
 	// Duplicated is when the ledgers that have their only copy in the store of the backups were last copied to another.
 	Duplicated     time.Time `json:"duplicated,omitzero"`
 	DuplicateError string    `json:"duplicateError,omitempty"`
@@ -195,7 +197,7 @@ func textOf(err error) string {
 	if err == nil {
 		return ""
 	}
-	return fmt.Sprintf("%.4000s", err)
+	return strings.ReplaceAll(fmt.Sprintf("%.4000s", err), "\n", "; ") // errors.Join writes lines
 }
 
 // retryAfter is the most that a failed backup or collection waits for its next attempt.
@@ -321,6 +323,8 @@ func (s *Service) List(ctx context.Context, storeName string) (*Listing, error) 
 	jobs.All(len(folder.Backups), func(i int) {
 		if err := manifest.ReadSummary(ctx, store, &folder.Backups[i]); err != nil {
 			folder.Backups[i].Warnings = []string{err.Error()}
+		} else if slices.Contains(s.KnownStatus().DamagedBackups, BackupIn{store.Name, folder.Backups[i].ID}) {
+			folder.Backups[i].Warnings = []string{"The backup " + folder.Backups[i].ID + " cannot be restored: its manifest is damaged or missing."}
 		}
 	})
 	holds, noHolds := manifest.ListHolds(ctx, store)

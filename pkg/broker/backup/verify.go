@@ -55,9 +55,20 @@ func (s *Service) verify(ctx context.Context, r *Request, p *progress, result *R
 	}
 	result.Missing, err = s.repairBackup(ctx, b, damaged, p)
 	if err == nil && len(result.Missing) == 0 {
-		err = errRepaired
+		return errors.Join(errRepaired, found)
 	}
-	return errors.Join(incomplete("the backup", result.Missing), err, found)
+	if repaired := len(damaged) - countSeries(result.Missing); err == nil && repaired > 0 {
+		result.Notes = append(result.Notes, fmt.Sprintf("Other ledgers were damaged too, and have been replaced from other copies: %d.", repaired))
+	}
+	return errors.Join(incomplete("the backup", result.Missing), err)
+}
+
+func countSeries(losses []manifest.Loss) int {
+	series := map[string]bool{}
+	for _, loss := range losses {
+		series[loss.Series] = true
+	}
+	return len(series)
 }
 
 // repairBackup returns what stays missing. Another cluster's backup is only read.

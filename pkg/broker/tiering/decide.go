@@ -21,7 +21,9 @@ var (
 )
 
 // TakeOver ends a fork whose other histories are gone. It fails if one of them answers.
-func (h *History) TakeOver(ctx context.Context, places []*Place) error {
+func (h *History) TakeOver(ctx context.Context, places []*Place) (err error) {
+	var removed removedMarkers
+	defer func() { err = removed.putBackIfRunning(ctx, err) }()
 	for _, p := range places {
 		found, err := h.sortMarkers(ctx, p)
 		if err != nil {
@@ -30,7 +32,9 @@ func (h *History) TakeOver(ctx context.Context, places []*Place) error {
 		if _, err := h.Claim(ctx, p); err != nil {
 			return err
 		}
-		if err := h.dismiss(ctx, p, p.Cluster, slices.DeleteFunc(found.foreign, isAdoption)); err != nil {
+		others := slices.DeleteFunc(found.foreign, isAdoption)
+		removed.add(p, others)
+		if err := h.dismiss(ctx, p, p.Cluster, others); err != nil {
 			return err
 		}
 	}
@@ -50,6 +54,57 @@ func (h *History) TakeOver(ctx context.Context, places []*Place) error {
 		st.endFork(directories)
 		return nil
 	})
+}
+
+// removedMarkers were deleted to see whether their writers answer. If the decision is refused they must come back, because some may
+// be the only sign of a further history that is stopped.
+type removedMarkers []func(context.Context) error
+
+func (r *removedMarkers) add(p *Place, markers []marker) {
+	for _, m := range markers {
+		*r = append(*r, func(ctx context.Context) error { return p.Put(ctx, m.key(), nil) })
+	}
+}
+
+func (r *removedMarkers) putBack(ctx context.Context) (err error) {
+	for _, put := range *r {
+		err = errors.Join(err, put(ctx))
+	}
+	return err
+}
+
+func (r *removedMarkers) putBackIfRunning(ctx context.Context, outcome error) error {
+	if errors.Is(outcome, ErrStillRunning) {
+		return errors.Join(outcome, r.putBack(ctx))
+	}
+	return outcome
+}
+
+// CheckNotRunning returns ErrStillRunning if another cluster answers in a store. It takes some seconds, and leaves the store as it was.
+func (h *History) CheckNotRunning(ctx context.Context, p *Place, cluster string) (err error) {
+	markers, err := listMarkers(ctx, p, markersPrefix(cluster))
+	markers = slices.DeleteFunc(markers, isAdoption)
+	if err != nil || len(markers) == 0 {
+		return err
+	}
+	var removed removedMarkers
+	removed.add(p, markers)
+	defer func() { err = errors.Join(err, removed.putBack(ctx)) }()
+	if err := deleteMarkers(ctx, p, markers); err != nil {
+		return err
+	}
+	if err := h.awaitAnswers(ctx); err != nil {
+		return err
+	}
+	return checkNoAnswer(ctx, p, cluster)
+}
+
+func checkNoAnswer(ctx context.Context, p *Place, cluster string) error {
+	markers, err := listMarkers(ctx, p, markersPrefix(cluster))
+	if slices.ContainsFunc(markers, func(m marker) bool { return !isAdoption(m) }) {
+		return fmt.Errorf("%w: %s has just written to the store %q", ErrStillRunning, cluster, p.Name)
+	}
+	return err
 }
 
 func isAdoption(m marker) bool { return m.adopter() != "" }
@@ -194,42 +249,43 @@ func AdoptionsIn(ctx context.Context, p *Place) (a Adoptions, _ error) {
 }
 
 // Adopt makes this cluster the one that deletes the objects and backups of another, which is gone. It fails if that one answers.
-func (h *History) Adopt(ctx context.Context, places []*Place, cluster string) error {
+// It returns the clusters that had adopted it before.
+func (h *History) Adopt(ctx context.Context, places []*Place, cluster string) (displaced []string, err error) {
+	var removed removedMarkers
+	defer func() { err = removed.putBackIfRunning(ctx, err) }()
 	var sources []*Place
 	for _, p := range places {
-		has, err := h.beginAdoption(ctx, p, cluster)
+		has, err := h.beginAdoption(ctx, p, cluster, &removed)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if has {
 			sources = append(sources, p)
 		}
 	}
 	if len(sources) == 0 {
-		return fmt.Errorf("%w: %.100q", ErrNoCluster, cluster)
+		return nil, fmt.Errorf("%w: %.100q", ErrNoCluster, cluster)
 	}
 	if err := h.awaitAnswers(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	for _, p := range sources {
-		markers, err := listMarkers(ctx, p, markersPrefix(cluster))
+		if err := checkNoAnswer(ctx, p, cluster); err != nil {
+			return nil, err
+		}
+	}
+	for _, p := range sources {
+		earlier, err := markAdopted(ctx, p, cluster)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if slices.ContainsFunc(markers, func(m marker) bool { return !isAdoption(m) }) {
-			return fmt.Errorf("%w: %s has just written to the store %q", ErrStillRunning, cluster, p.Name)
-		}
+		displaced = append(displaced, earlier...)
 	}
-	for _, p := range sources {
-		if err := markAdopted(ctx, p, cluster); err != nil {
-			return err
-		}
-	}
-	return nil
+	return slices.Compact(slices.Sorted(slices.Values(displaced))), nil
 }
 
 // beginAdoption reports whether a store knows a cluster, and deletes that one's markers, so that it shows itself if it runs.
-func (h *History) beginAdoption(ctx context.Context, p *Place, cluster string) (has bool, _ error) {
+func (h *History) beginAdoption(ctx context.Context, p *Place, cluster string, removed *removedMarkers) (has bool, _ error) {
 	if cluster == p.Cluster {
 		return false, fmt.Errorf("%w: that is this cluster", ErrBadAdoption)
 	}
@@ -240,20 +296,26 @@ func (h *History) beginAdoption(ctx context.Context, p *Place, cluster string) (
 	if err != nil {
 		return false, err
 	}
-	return true, h.dismiss(ctx, p, cluster, slices.DeleteFunc(markers, isAdoption))
+	markers = slices.DeleteFunc(markers, isAdoption)
+	removed.add(p, markers)
+	return true, h.dismiss(ctx, p, cluster, markers)
 }
 
-// markAdopted takes the place of an earlier adopter. That one keeps its holds, and so loses nothing.
-func markAdopted(ctx context.Context, p *Place, cluster string) error {
+// markAdopted takes the place of earlier adopters, and returns them. They keep their holds, and so lose nothing.
+func markAdopted(ctx context.Context, p *Place, cluster string) (earlier []string, _ error) {
 	mine := marker{cluster, adoptedBy + p.Cluster}
 	if err := archive.PutVerified(ctx, p, mine.key(), nil); err != nil {
-		return err
+		return nil, err
 	}
 	markers, err := listMarkers(ctx, p, markersPrefix(cluster))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return deleteMarkers(ctx, p, slices.DeleteFunc(markers, func(m marker) bool { return m == mine || !isAdoption(m) }))
+	markers = slices.DeleteFunc(markers, func(m marker) bool { return m == mine || !isAdoption(m) })
+	for _, m := range markers {
+		earlier = append(earlier, m.adopter())
+	}
+	return earlier, deleteMarkers(ctx, p, markers)
 }
 
 // Disown undoes Adopt. What has been deleted since stays deleted.

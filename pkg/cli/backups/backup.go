@@ -97,8 +97,8 @@ func (b *commands) list(ctx context.Context, c session.Call) error {
 				of = backup.Cluster + " (another history of it)"
 			}
 			if backup.MissingLedgers > 0 {
-				c.Warn(fmt.Sprintf("%s were missing when %s was taken. geminga backup verify %[2]s names them.",
-					units.Plural(backup.MissingLedgers, "ledger"), backup.ID))
+				c.Warn(fmt.Sprintf("The backup %s was taken without %s. geminga backup verify %[1]s has the details.",
+					backup.ID, units.Plural(backup.MissingLedgers, "missing ledger")))
 			}
 			rows = append(rows, []string{
 				backup.ID, age, units.Count(backup.Partitions), units.RoughSize(backup.Bytes), units.RoughSize(backup.NewBytes),
@@ -108,7 +108,7 @@ func (b *commands) list(ctx context.Context, c session.Call) error {
 		c.Table([]string{"BACKUP", ">AGE", ">PARTITIONS", ">SIZE", ">NEW", "CLUSTER"}, rows,
 			"The store "+all.Store+" has no backup. geminga backup takes one.")
 		for _, h := range all.Holds {
-			c.Out.Line("The cluster %s was restored from %s, and holds objects of it.", cluster(h.Holder), cluster(h.Source))
+			c.Out.Line("The cluster %s was restored or cloned from %s, and holds objects of it.", cluster(h.Holder), cluster(h.Source))
 		}
 	})
 }
@@ -138,6 +138,7 @@ func (b *commands) verify(ctx context.Context, c session.Call) (err error) {
 	if isIncomplete(err) {
 		done.Backup.Missing, done.Backup.MissingLedgers = done.Missing, done.MissingLedgers
 		err = session.Fail(session.Failed, err, "")
+		c.Warn(done.Notes...)
 		return cmp.Or(err, c.Show(done.Backup, func() { printLosses(c, done.Missing, done.MissingLedgers) }))
 	}
 	if err != nil {
@@ -161,7 +162,8 @@ func (b *commands) delete(ctx context.Context, c session.Call) error {
 
 func (b *commands) release(ctx context.Context, c session.Call) error {
 	return b.collect(ctx, c, adminclient.BackupRequest{Kind: "release", Holder: c.Args[0]},
-		"If the cluster "+c.Args[0]+" still runs, this deletes its old messages, and its backups of them.")
+		"The cluster "+c.Args[0]+" loses the messages that it has restored from this one, also in its backups. "+
+			"The command is refused if that cluster is running, but cannot tell whether it is only stopped.")
 }
 
 func (b *commands) collect(ctx context.Context, c session.Call, r adminclient.BackupRequest, question string) error {
@@ -176,6 +178,9 @@ func (b *commands) collect(ctx context.Context, c session.Call, r adminclient.Ba
 		return err
 	}
 	return c.Show(done.Collected, func() {
+		if r.Holder != "" {
+			c.Out.Line("This cluster no longer keeps objects for %s.", r.Holder)
+		}
 		c.Out.Line("Deleted %s and %s with %s.", units.Plural(len(done.Collected.Backups), "backup"),
 			units.Plural(done.Collected.Objects, "object"), units.RoughSize(done.Collected.Bytes+done.Collected.VersionedBytes))
 		if stores := done.Collected.Versioned; len(stores) > 0 {

@@ -85,7 +85,7 @@ func errorOf(r *adminclient.BackupRequest, job *adminclient.BackupJob) error {
 		return session.Fail(session.Failed, err, "Find out what has changed the objects. geminga stores repair --all reads all others.")
 	case "incomplete":
 		return session.Fail(session.Unhealthy, incompleteError{err}, "If you can put those objects back, run geminga stores repair "+
-			"afterwards. Otherwise geminga stores accept-loss lets readers go on without them.")
+			"afterwards. Otherwise see \"Damaged objects\" or \"Replacing a lost store\" in docs/operating/object-stores.md.")
 	}
 	return err
 }

@@ -106,6 +106,10 @@ func printStores(c session.Call, all *adminclient.Stores) {
 		for _, source := range s.Adopted {
 			notes = append(notes, fmt.Sprintf("This cluster has adopted the objects of %s in %s.", source, s.Name))
 		}
+		for _, holder := range s.HeldBy {
+			notes = append(notes, fmt.Sprintf("The cluster %s holds some of those objects. If it is gone for good too, "+
+				"run: geminga stores adopt %[1]s", holder))
+		}
 	}
 	c.Table([]string{"STORE", "STATE", "ADDRESS"}, rows, "")
 	if !all.Verified.IsZero() {
@@ -180,6 +184,10 @@ func (*storeCommands) acceptLoss(ctx context.Context, c session.Call) error {
 			return err
 		}
 	}
+	if i := slices.IndexFunc(all.Stores, func(s adminclient.Store) bool { return s.Error != "" }); len(losses) == 0 && i >= 0 {
+		return session.Fail(session.Unhealthy, fmt.Errorf("nothing was dropped, because the store %q does not work", all.Stores[i].Name),
+			"If it is lost for good, add a new store, and first run: geminga stores move "+all.Stores[i].Name+" NEW --lost")
+	}
 	if len(losses) == 0 {
 		return c.Done("Nothing is known to be lost there. geminga stores repair looks for damage.")
 	}
@@ -187,9 +195,10 @@ func (*storeCommands) acceptLoss(ctx context.Context, c session.Call) error {
 	var consequences []string
 	for _, loss := range losses {
 		r.Series = append(r.Series, loss.Series)
-		consequences = append(consequences, fmt.Sprintf("This drops ledger %d of %s, with all its %s.", loss.Ledger, loss.Name,
-			units.Plural(loss.Entries, "entry")))
+		consequences = append(consequences, fmt.Sprintf("This drops ledger %d of %s: %s in %s.", loss.Ledger, loss.Name,
+			units.RoughSize(loss.Bytes), units.Plural(loss.Entries, "entry")))
 	}
+	consequences = append(consequences, "An entry is a producer's batch, and may have many messages.")
 	if err := c.Confirm(ctx, func() ([]string, error) { return consequences, nil }); err != nil {
 		return err
 	}
@@ -273,12 +282,13 @@ func (st *storeCommands) adopt(ctx context.Context, c session.Call) error {
 		}
 		return c.Done("This cluster does not delete the objects of %s any more.", cluster)
 	}
-	_, err := confirmAndRun(ctx, c, adminclient.BackupRequest{Kind: "adopt", Cluster: cluster}, fmt.Sprintf(
+	done, err := confirmAndRun(ctx, c, adminclient.BackupRequest{Kind: "adopt", Cluster: cluster}, fmt.Sprintf(
 		"This cluster will delete the backups of %s by its own retention, and then the objects that it does not need. "+
 			"If that cluster is only stopped, or runs an older build, it loses offloaded messages.", cluster))
 	if err != nil {
 		return err
 	}
+	c.Warn(done.Notes...)
 	return c.Done("Adopted the objects and backups of %s.", cluster)
 }
 

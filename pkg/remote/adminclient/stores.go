@@ -26,6 +26,7 @@ type Store struct {
 	Error      string   `json:"error,omitempty"`
 	DependsOn  []string `json:"dependsOn,omitempty"`
 	Adopted    []string `json:"adopted,omitempty"`
+	HeldBy     []string `json:"heldBy,omitempty"`
 }
 
 // Loss is a ledger with a damaged or missing object that no other copy could replace.
@@ -33,6 +34,7 @@ type Loss struct {
 	Name         string `json:"name"` // of the partition, or of whatever else has the ledger
 	Ledger       int64  `json:"ledger"`
 	Entries      int64  `json:"entries"`
+	Bytes        int64  `json:"bytes"`
 	Store        string `json:"store"`
 	Series       string `json:"series"`
 	Reason       string `json:"reason"`

@@ -116,6 +116,24 @@ func (a Address) archives() bool {
 	return class == "GLACIER" || strings.Contains(class, "ARCHIVE") && (class != "ARCHIVE" || !a.isGoogle())
 }
 
+// SameBucket reports whether two addresses are in one bucket.
+func (a Address) SameBucket(b Address) bool {
+	hostA, _, _ := a.host()
+	hostB, _, _ := b.host()
+	return a.Bucket != "" && a.Bucket == b.Bucket && strings.EqualFold(hostA, hostB)
+}
+
+// Contains reports whether the objects of b are deleted with the folder of a. It cannot see through links or other host names.
+func (a Address) Contains(b Address) bool {
+	within := func(folder, path string) bool {
+		return strings.HasPrefix(path+"/", strings.TrimSuffix(folder, "/")+"/")
+	}
+	if a.Directory != "" {
+		return b.Directory != "" && within(a.Directory, b.Directory)
+	}
+	return a.SameBucket(b) && within("/"+a.Prefix, "/"+b.Prefix)
+}
+
 func (a Address) isGoogle() bool { return strings.HasSuffix(a.hostname(), ".googleapis.com") }
 
 func (a Address) hostname() string {

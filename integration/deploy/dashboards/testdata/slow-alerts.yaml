@@ -110,5 +110,21 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: brokerd}
             exp_annotations:
-              summary: Some backups lack 3 ledgers
+              summary: Backups lack 3 ledgers or manifests
               description: geminga stores list names those backups. The alert ends when they are deleted or have expired.
+
+  - name: the collection fails for four hours
+    interval: 1m
+    input_series:
+      - series: geminga_backup_failing{job="brokerd", work="collect"}
+        values: 1x250 0x60
+    alert_rule_test:
+      - {alertname: GemingaObjectsNotDeleted, eval_time: 2h}
+      - alertname: GemingaObjectsNotDeleted
+        eval_time: 4h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: brokerd}
+            exp_annotations:
+              summary: Old backups and unneeded objects are not being deleted
+              description: The object stores keep growing. geminga stores list says why.
+      - {alertname: GemingaObjectsNotDeleted, eval_time: 5h}

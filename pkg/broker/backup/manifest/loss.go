@@ -15,6 +15,7 @@ type Loss struct {
 	Name    string    `json:"name"` // of the partition, or of whatever else has the ledger
 	Ledger  ledger.ID `json:"ledger"`
 	Entries int64     `json:"entries"` // of the whole ledger
+	Bytes   int64     `json:"bytes"`
 	Store   string    `json:"store"`
 	Series  string    `json:"series"`
 	Reason  string    `json:"reason"`
