@@ -8,11 +8,11 @@ import (
 )
 
 // release is the version of this source tree.
-const release = "0.1.0"
+const release = "0.5.0"
 
 // Build says what a binary was made from.
 type Build struct {
-	Version string // the release, and the commit if it is known: 0.1.0+1a2b3c4d5e6f
+	Version string // the release, and the commit if it is known: 0.5.0+1a2b3c4d5e6f
 	Commit  string // in full; "unknown" for a build outside a Git checkout
 }
 
