@@ -14,10 +14,11 @@ SIMULATIONS ?= 500
 DAMAGES     ?= 500
 # Only the command line sets WHAT: a variable of the environment must not narrow make test.
 WHAT        :=
-# The port for Kafka's clients in make run and make cluster; none by default. Only the command line sets it.
-KAFKA       :=
-# The port of their schema registry; SCHEMA_REGISTRY= closes it.
-SCHEMA_REGISTRY := $(if $(KAFKA),8081)
+# The port for Kafka clients; KAFKA= closes it. By default make run takes 9092 if that is free, and make cluster has none.
+# Only the command line sets it.
+KAFKA       := usual
+# The port of the schema registry, which is open whenever the Kafka port is; SCHEMA_REGISTRY= closes it.
+SCHEMA_REGISTRY := $(if $(KAFKA),usual)
 
 # Tests, tools and the linter compile as the daemons do with PGO=off, so that all share the compiled packages. Without a
 # debugger's tables, and with more memory, the compiler takes a third less time. Profiles and stack traces need no such tables.
@@ -32,19 +33,31 @@ RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
 tool        = $(AS_BUILD) $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && $(AS_BUILD) ./$(BIN)/$(1)
 
 ## Build and run
-.PHONY: build run cluster images test-image image-binaries clean help
+.PHONY: build quick-build run demo cluster images test-image image-binaries clean help
 
 # The version names the commit wherever Git can tell it, whatever `go env` says.
 VCS = $(shell git rev-parse HEAD >/dev/null 2>&1 && echo auto || echo false)
 
-build: ## static binaries in bin/; PGO=off builds faster, and not for a debugger
+build: ## static binaries in bin/, optimized with a CPU profile; PGO=off builds faster, and not for a debugger
 	CGO_ENABLED=0 $(if $(filter off,$(PGO)),$(QUICK) )$(GO) build -trimpath -buildvcs=$(VCS) -pgo=$(PGO) -o $(BIN)/ ./cmd/...
 
-run: build ## broker and bookie in one process on 127.0.0.1: 6650 (Pulsar), 8080 (HTTP); KAFKA=9092 adds Kafka's protocol, and its schema registry on 8081
-	./$(BIN)/brokerd standalone --data $(RUN_DATA) --set bindAddress=127.0.0.1 --set advertisedAddress=localhost --set transactionCoordinatorEnabled=true --set objectStores=local=file://$(abspath $(RUN_DATA))-objects$(if $(KAFKA), --set kafkaListeners=PLAINTEXT://:$(KAFKA))$(if $(SCHEMA_REGISTRY), --set schemaRegistryPort=$(SCHEMA_REGISTRY))
+# The profile changes every compiled package, so a build with it shares nothing with the tests. `make run PGO=cmd/daemons.pgo` uses it.
+quick-build:
+	@echo '== Building the daemons. The first build takes a few minutes; make run, make demo and make test then share it'
+	@$(MAKE) -s build PGO=$(if $(filter file,$(origin PGO)),off,$(PGO))
 
-cluster: build ## three bookies and two brokers on 127.0.0.1 to .5, until Ctrl-C; SECURE=1 adds TLS, tokens and authorization; takes KAFKA
-	KAFKA_LISTENER_PORT=$(KAFKA) SCHEMA_REGISTRY_PORT=$(SCHEMA_REGISTRY) ./deploy/cluster.sh
+run: quick-build ## broker and bookie in one process on 127.0.0.1: Pulsar 6650, HTTP 8080, Kafka 9092, schema registry 8081; takes KAFKA and SCHEMA_REGISTRY
+	@echo '== Starting a standalone, with its data in $(RUN_DATA). Ctrl-C stops it'
+	@BIN=$(BIN) KAFKA_LISTENER_PORT=$(KAFKA) SCHEMA_REGISTRY_PORT=$(SCHEMA_REGISTRY) ./deploy/run.sh "$(abspath $(RUN_DATA))"
+
+demo: quick-build ## that standalone with a small shop on it, so that the console has something to show; takes KAFKA and SCHEMA_REGISTRY
+	@echo '== Building the shop, with the Go clients of Pulsar and Kafka'
+	@$(AS_BUILD) $(GO) build -C integration -o "$(abspath $(BIN))/" ./cmd/demo
+	@BIN=$(BIN) $(BIN)/demo -kafka '$(KAFKA:usual=9092)' -registry '$(SCHEMA_REGISTRY:usual=8081)'
+
+CLUSTER_KAFKA = $(filter-out usual,$(KAFKA))
+cluster: quick-build ## three bookies and two brokers on 127.0.0.1 to .5, until Ctrl-C; SECURE=1 adds TLS, tokens and authorization; KAFKA=9092 adds Kafka's protocol
+	KAFKA_LISTENER_PORT=$(CLUSTER_KAFKA) SCHEMA_REGISTRY_PORT=$(SCHEMA_REGISTRY:usual=$(if $(CLUSTER_KAFKA),8081)) ./deploy/cluster.sh
 
 # For OTLP endpoints with https.
 CA_BUNDLE ?= $(firstword $(wildcard /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/cert.pem) /dev/null)
@@ -67,7 +80,7 @@ test-image: image-binaries ## geminga/standalone, which takes the place of apach
 image-binaries:
 	GOOS=linux $(MAKE) build BIN=$(BIN)/image
 
-clean: ## delete bin/ and data/, with the messages of make run and make cluster
+clean: ## delete bin/ and data/, with the messages of make run, make demo and make cluster
 	rm -rf $(BIN) data
 
 help: ## this list
@@ -106,8 +119,7 @@ $(BIN)/nfpm-$(NFPM)/nfpm:
 # Clusters mostly wait, so each part with clusters runs beside parts that compute.
 test: $(addprefix test.,$(WHAT)) ## the parts unit and protocols; or the part that WHAT names. .ci/run runs them all
 ifeq ($(WHAT),)
-	@echo '== Building the daemons'
-	$(MAKE) build PGO=off
+	@$(MAKE) -s quick-build PGO=off
 	@echo '== Running the unit tests, and real clients against real processes; a package prints one line when it has ended'
 	$(MAKE) -j2 -o build test.protocols test.unit
 	@echo '== Passed. make test WHAT=slow adds clusters under faults, the race detector and the tests of allocations'

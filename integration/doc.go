@@ -8,7 +8,7 @@
 //   - compat compares with Pulsar, and with the data of older builds.
 //   - deploy tests containers, packages, the chart and the dashboards.
 //   - internal has what they share: harness runs the daemons, and testkit does so for a test.
-//   - cmd and perf are programs that measure, or that run for long.
+//   - cmd and perf are programs that measure or that run for long, and the shop of `make demo`.
 //
 // Folders run side by side, so even a test that is not parallel shares the machine. It takes its ports from harness.FreeAddr.
 package integration

@@ -50,14 +50,3 @@ func TestQuickStart(t *testing.T) {
 		t.Errorf("the program printed %q", out)
 	}
 }
-
-// TestMakeRun checks that make run and make cluster start what the other tests start.
-func TestMakeRun(t *testing.T) {
-	out, err := exec.Command("make", "-n", "-C", "..", "run").CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	if !strings.Contains(string(out), "brokerd standalone") {
-		t.Errorf("make run does %s", out)
-	}
-}

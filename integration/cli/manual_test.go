@@ -58,7 +58,7 @@ func (u user) follow(steps []step) {
 
 func TestManualOnAStandalone(t *testing.T) {
 	t.Parallel()
-	p, _ := testkit.StartStandalone(t, append([]string{anyKafkaPort}, usualRetention...)...)
+	p, _ := testkit.StartStandalone(t, anyKafkaPort, "defaultRetentionTimeInMinutes=10080") // as make run does
 	newUser(t, "GEMINGA_URL=http://"+p.HTTP).follow(slices.DeleteFunc(manual(t), func(s step) bool {
 		return s.section == "Other clusters" || s.section == "Permissions"
 	}))

@@ -16,7 +16,7 @@ import (
 	"geminga/integration/internal/testkit"
 )
 
-// usualRetention undoes the harness's retention without limit, so that topics are as those of make run.
+// usualRetention undoes the harness's retention without limit, so that topics are as with the default settings.
 var usualRetention = []string{"defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0"}
 
 // anyKafkaPort is for tests that need the listener, and do not connect to it or find its port in the log.
