@@ -302,7 +302,7 @@ WEED ?= weed
 campaign.s3: build ## offloading to a SeaweedFS that loses answers, under kills and moves; needs WEED
 	$(INTEGRATION) -timeout 30m -v ./stores -bin ../../$(BIN) -weed $(WEED) -full $(ARGS)
 
-campaign.migration: build ## move a real Pulsar by docs/operating/migrating.md; needs Maven and Java; ARGS='-migration.pulsar 5.0.1 -secure'
+campaign.migration: build ## move a real Pulsar by docs/operating/migrating-from-pulsar.md; needs Maven and Java; ARGS='-migration.pulsar 5.0.1 -secure'
 	$(INTEGRATION) -timeout 60m -v -run '^(TestGuide|TestEstatesOnPulsar)$$' ./migration -bin ../../$(BIN) -migration.pulsar 4.2.4 $(ARGS)
 
 campaign.kafka-migration: build ## move a real Kafka with a Flink job, and time the copy beside MirrorMaker 2; needs Maven and Java

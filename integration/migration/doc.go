@@ -1,3 +1,3 @@
-// Package migration tests geminga migrate: the job with a Geminga in Pulsar's place, and docs/operating/migrating.md with a real
-// Pulsar.
+// Package migration tests geminga migrate: the job with a Geminga in Pulsar's place, and docs/operating/migrating-from-pulsar.md
+// with a real Pulsar.
 package migration

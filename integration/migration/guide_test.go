@@ -31,7 +31,7 @@ var (
 	rate     = flag.Int("migration.rate", 200, "messages a second during the move")
 )
 
-// guide is a move from a real Pulsar, by the commands of docs/operating/migrating.md.
+// guide is a move from a real Pulsar, by the commands of docs/operating/migrating-from-pulsar.md.
 type guide struct {
 	t          *testing.T
 	dir        string
@@ -260,9 +260,9 @@ func (g *guide) elapsed() time.Duration { return time.Since(g.start).Round(time.
 // follow runs the commands of some sections. Only their addresses are changed.
 func (g *guide) follow(sections ...string) {
 	g.t.Helper()
-	page := string(testkit.Must[[]byte](g.t)(os.ReadFile("../../docs/operating/migrating.md")))
+	page := string(testkit.Must[[]byte](g.t)(os.ReadFile("../../docs/operating/migrating-from-pulsar.md")))
 	for _, title := range sections {
-		_, section, _ := strings.Cut(page, "\n### "+title+"\n")
+		_, section, _ := strings.Cut(page, "## "+title+"\n")
 		section, _, _ = strings.Cut(section, "\n##")
 		commands := regexp.MustCompile(`(?m)^\$ (.*)`).FindAllStringSubmatch(section, -1)
 		if len(commands) == 0 {

@@ -110,7 +110,7 @@ func TestRealKafka(t *testing.T) {
 	stopAll(producers)
 	producers = s.startProducers(m.fresh)
 	m.follow("Move the producers")
-	m.follow("Finish or go back")
+	m.follow("Finish")
 	if err := m.following.Wait(); err != nil {
 		t.Fatalf("copy --follow: %v\n%s", err, m.following.Stderr)
 	}
@@ -265,7 +265,7 @@ func (m *move) background(line string) *exec.Cmd {
 // follow runs the commands of a section of the guide as they stand there, and returns the last.
 func (m *move) follow(title string) (last string) {
 	m.t.Helper()
-	page := string(testkit.Must[[]byte](m.t)(os.ReadFile("../../../docs/operating/migrating.md")))
+	page := string(testkit.Must[[]byte](m.t)(os.ReadFile("../../../docs/operating/migrating-from-kafka.md")))
 	_, section, _ := strings.Cut(page, "\n### "+title+"\n")
 	section, _, _ = strings.Cut(section, "\n##")
 	for _, command := range regexp.MustCompile(`(?m)^\$ (.*)`).FindAllStringSubmatch(section, -1) {

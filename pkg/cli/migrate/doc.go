@@ -1,4 +1,5 @@
 // Package migrate has the commands that move a running Pulsar or Kafka to a Geminga: plan, copy, status, verify, switch, finish
 // and cancel. It reads the flags, turns contexts and files into the ways to both clusters, and prints. pkg/remote/migration does
-// the work for Pulsar and pkg/remote/kafkamove for Kafka. docs/operating/migrating.md is the guide.
+// the work for Pulsar and pkg/remote/kafkamove for Kafka. The guides are docs/operating/migrating-from-pulsar.md and
+// migrating-from-kafka.md.
 package migrate

@@ -1,5 +1,6 @@
-// Package kafkamove moves topics from a running Kafka to a Geminga, each record at its own offset. docs/operating/migrating.md is
-// the guide, pkg/cli/migrate has the commands, and package kafkaimport says how the brokers take the records.
+// Package kafkamove moves topics from a running Kafka to a Geminga, each record at its own offset.
+// docs/operating/migrating-from-kafka.md is the guide, pkg/cli/migrate has the commands, and package kafkaimport says how the
+// brokers take the records.
 //
 //	Plan    reads both clusters                                               survey.go, topics.go, access.go, schemas.go
 //	Copy    topics, ACLs, quotas and schemas; records; offsets of groups      copy.go, pump.go, groups.go

@@ -1,6 +1,6 @@
-// Package migration moves namespaces from a running Pulsar to a Geminga by the admin REST of both. Pulsar's replicators send
-// the messages, except those that only compaction has kept (keys.go, sender.go). docs/operating/migrating.md is the guide, and
-// pkg/cli/migrate has the commands.
+// Package migration moves namespaces from a running Pulsar to a Geminga by the admin REST of both. Pulsar's replicators send the
+// messages, except those that only compaction has kept (keys.go, sender.go). docs/operating/migrating-from-pulsar.md is the
+// guide, and pkg/cli/migrate has the commands.
 //
 //	Plan     reads both clusters                                                    plan.go, survey.go, details.go, policyevents.go
 //	Copy     tenants, namespaces, topics, schemas, subscriptions; then the link     copy.go, overrides.go, link.go
