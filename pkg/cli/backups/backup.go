@@ -97,7 +97,7 @@ func (b *commands) list(ctx context.Context, c session.Call) error {
 				of = backup.Cluster + " (another history of it)"
 			}
 			if backup.MissingLedgers > 0 {
-				c.Warn(fmt.Sprintf("The backup %s was taken without %s. geminga backup verify %[1]s has the details.",
+				c.Warn(fmt.Sprintf("%s was taken without %s. geminga backup verify %[1]s has the details.",
 					backup.ID, units.Plural(backup.MissingLedgers, "missing ledger")))
 			}
 			rows = append(rows, []string{
