@@ -72,7 +72,7 @@ func TestABackupRestoresEverythingOrAPart(t *testing.T) {
 	source.ok("produce", "orders", "after the backup")
 
 	t.Log("a topic under another name")
-	source.fails(6, "Add --as, or delete what is in the way. --skip-existing", "restore", id, "--topic", "clicks")
+	source.fails(6, "with --as, skip existing topics with --skip-existing", "restore", id, "--topic", "clicks")
 	source.shows("Restored 2 partitions with …\nnote: New records … maxOffsetsPerTrigger …\n"+
 		"note: The Kafka group readers has its offsets in 2 partitions again.",
 		"restore", id, "--topic", "clicks", "--as", "copy")
@@ -201,7 +201,7 @@ func TestBackupsAreListedVerifiedAndDeleted(t *testing.T) {
 		{2, "backup prune --older-than 1s", "add --yes"},
 		{2, "restore ID --as u", "--as needs"},
 		{2, "restore ID --skip-existing", "a whole cluster cannot"},
-		{2, "restore ID --tenant public --topic t", "--tenant goes with neither"},
+		{2, "restore ID --tenant public --topic t", "--tenant cannot be combined"},
 		{2, "restore ID --namespace public/default --as other", "a namespace a namespace"},
 		{2, "restore ID --topic t-partition-0", "a whole persistent or scalable topic"},
 	} {

@@ -98,7 +98,7 @@ func testGroupsAreReset(t *testing.T, b broker) {
 	b.shows(strings.Join([]string{
 		"TOPIC PARTITION FROM TO LAG NOTE", "public/default/rewind 0 10 1 9 -",
 		"public/default/rewind 1 10 2 8 the partition goes from 2 to 10",
-		"Nothing was changed. It would get 17 messages again, and never get 0.",
+		"Nothing was changed. It would receive 17 messages again, and skip 0.",
 	}, "\n"), "groups", "reset", "rewinder", "--to", "1", "--partition", "0,1", "--dry-run")
 	b.fails(2, "no partition has reached the offset", "groups", "reset", "rewinder", "--to", "1577836800000", "--yes")
 	b.fails(2, "has no partition 3", "groups", "reset", "rewinder", "--to", "0", "--partition", "3", "--yes")
@@ -144,7 +144,7 @@ func testGroupsWithMembers(t *testing.T, b broker) {
 		}
 
 		member.Close()
-		b.fails(2, "with its place in 2 partitions and a lag of 14 messages", "groups", "delete", group)
+		b.fails(2, "with its offsets in 2 partitions and a lag of 14 messages", "groups", "delete", group)
 		b.prints("Deleted the group "+group+".\n", "groups", "delete", group, "--yes")
 		b.fails(3, "groups list", "groups", "show", group)
 	}

@@ -29,7 +29,7 @@ func testReadingFromAnOffset(t *testing.T, b broker) {
 	b.prints("0\n1\n", "tail", "numbered", "--partition", "0", "--since", "earliest", "--count", "2")
 	b.fails(5, "only 1 of 2 messages came", "consume", "numbered", "--partition", "0", "--offset", "9", "--count", "2", "--idle",
 		"300ms")
-	b.fails(2, "--offset goes with neither", "consume", "numbered", "s", "--offset", "0")
+	b.fails(2, "--offset cannot be combined", "consume", "numbered", "s", "--offset", "0")
 	b.prints("[]\n", "subscriptions", "list", "numbered", "-o", "json")
 
 	following := b.start("consume", "numbered", "--partition", "0", "--offset", "11", "-o", "json")
@@ -99,7 +99,7 @@ func testConfigs(t *testing.T, b broker) {
 		t.Errorf("retention.ms is %s", millis)
 	}
 	b.ok("topics", "create", "untuned", "--partitions", "2")
-	b.fails(2, "makes it one of Kafka's topics", "configs", "set", "untuned", "flush.ms=1")
+	b.fails(2, "makes it a Kafka topic", "configs", "set", "untuned", "flush.ms=1")
 }
 
 func TestOffsetsOfATopicThatIsOlderThanTheListener(t *testing.T) {

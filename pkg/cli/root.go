@@ -75,10 +75,10 @@ func newRoot(s *session.Session) *cobra.Command {
 
 const environmentAndCodes = `Environment:
 
-  GEMINGA_CONTEXT     the context to use, in place of the current one
+  GEMINGA_CONTEXT     the context to use instead of the current one
   GEMINGA_URL         as --url
-  GEMINGA_TOKEN       a token, where no other credentials are given
-  PULSAR_CLIENT_CONF  as --client-conf, where there is no current context
+  GEMINGA_TOKEN       a token, used if no other credentials are given
+  PULSAR_CLIENT_CONF  as --client-conf, used if there is no current context
 
 Exit codes:
 

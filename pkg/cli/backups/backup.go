@@ -26,17 +26,17 @@ type commands struct {
 func Backup(s *session.Session) *cobra.Command {
 	b := &commands{}
 	prune := s.Destructive(s.AdminCommand("prune", "Delete old backups, and the objects that nothing needs any more", b.prune))
-	prune.Long = "The brokers do this by themselves, by backupRetentionHours. The newest backup always stays."
-	prune.Flags().Var(session.Duration(&b.olderThan), "older-than", "delete the backups of more than this `AGE`, such as 30d")
+	prune.Long = "The brokers also do this every hour, according to backupRetentionHours. The newest backup is never deleted."
+	prune.Flags().Var(session.Duration(&b.olderThan), "older-than", "delete the backups that are older than this `AGE`, such as 30d")
 	release := s.Destructive(s.AdminCommand("release CLUSTER",
 		"Stop keeping objects for a restored cluster that is gone", b.release))
 	release.Long = "A cluster that was restored from a backup reads this cluster's objects, and holds them.\n" +
 		"CLUSTER is its UUID, which geminga backup list shows."
-	verify := s.AdminCommand("verify [BACKUP]", "Read a backup whole and check it; by default the newest of this cluster", b.verify)
+	verify := s.AdminCommand("verify [BACKUP]", "Read a whole backup and verify its checksums (default: this cluster's newest)", b.verify)
 	verify.Long = "Damaged and missing objects of this cluster's backups are replaced from other copies. The command ends with code 1 if\n" +
 		"it has found any, and says whether it could replace them."
 	cmd := session.Group("backup", "Take a backup of the cluster while it serves; list, verify and prune backups",
-		s.AdminCommand("list", "List the backups in the object store, also those of other clusters", b.list),
+		s.AdminCommand("list", "List the backups in the object store, including those of other clusters", b.list),
 		verify, prune, s.Destructive(s.AdminCommand("delete BACKUP", "Delete one backup", b.delete)), release)
 	cmd.Aliases = []string{"backups"}
 	cmd.Example = "  geminga backup\n  geminga backup list\n  geminga backup verify"

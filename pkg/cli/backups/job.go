@@ -33,7 +33,7 @@ func runJob(ctx context.Context, c session.Call, r adminclient.BackupRequest) (a
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
-			return adminclient.BackupResult{}, session.Fail(session.Interrupted, ctx.Err(), "The brokers go on with the job.")
+			return adminclient.BackupResult{}, session.Fail(session.Interrupted, ctx.Err(), "The job keeps running on the brokers.")
 		}
 		switch now, err := c.Admin.BackupJob(ctx, job.ID); {
 		case err == nil:
@@ -73,7 +73,8 @@ func errorOf(r *adminclient.BackupRequest, job *adminclient.BackupJob) error {
 	case "inTheWay":
 		if r.Only != "" {
 			return session.Fail(session.Conflict, err,
-				"Nothing was changed. Add --as, or delete what is in the way. --skip-existing leaves topics that exist.")
+				"Nothing was changed. Restore under another name with --as, skip existing topics with --skip-existing, or "+
+					"delete them first.")
 		}
 		return session.Fail(session.Conflict, err, "Nothing was changed. A whole backup needs an empty cluster. "+
 			"Restore a part with --tenant, --namespace or --topic, and add --as or --skip-existing.")

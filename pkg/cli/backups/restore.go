@@ -30,8 +30,9 @@ type restore struct {
 func Restore(s *session.Session) *cobra.Command {
 	r := &restore{request: adminclient.BackupRequest{Kind: "restore"}}
 	cmd := s.AdminCommand("restore BACKUP", "Restore a backup into an empty cluster, or a part of it into a running one", r.run)
-	cmd.Long = "No message is copied: the brokers read them from the object store. No topic is overwritten.\n" +
-		"If a restore is cut short, the same command completes it.\n\n" +
+	cmd.Long = "The brokers serve the restored messages from the object store, so nothing is copied. A restore " +
+		"never overwrites a topic.\n" +
+		"If a restore is interrupted, run the same command again.\n\n" +
 		"New records get Kafka offsets of 16 digits, so that a consumer which has read beyond the backup skips none of them.\n" +
 		"Spark with maxOffsetsPerTrigger never gets through that gap. With --offset-gap N, new records begin N after the backup's\n" +
 		"end. N must be at least the number of records and transaction markers that any partition has taken since the backup,\n" +
@@ -44,7 +45,7 @@ func Restore(s *session.Session) *cobra.Command {
 	f.StringVar(&r.tenant, "tenant", "", "only this `TENANT`")
 	f.StringVarP(&r.topic, "topic", "t", "", "only this `TOPIC`")
 	f.StringVar(&r.as, "as", "", "another `NAME` for the tenant, the namespace or the topic")
-	f.BoolVar(&r.request.SkipExisting, "skip-existing", false, "leave the topics that exist, and restore the others")
+	f.BoolVar(&r.request.SkipExisting, "skip-existing", false, "skip the topics that exist, and restore the others")
 	f.BoolVar(&r.request.WithReplication, "with-replication", false, "keep geo-replication on, and send what had not been sent")
 	f.StringVar(&r.offsetGap, "offset-gap", "", "new records begin `N` offsets after the backup's end; 0: no gap (default: a very large gap)")
 	f.StringVar(&r.request.Store, "store", "", "the `NAME` of an object store of the brokers (default: backupStore)")
@@ -80,9 +81,9 @@ func (r *restore) setScope(c session.Call) (err error) {
 	r.request.Backup, r.request.As = c.Args[0], r.as
 	switch {
 	case r.tenant != "" && (r.namespace != "" || r.topic != ""):
-		return session.Invalidf("--tenant goes with neither --namespace nor --topic")
+		return session.Invalidf("--tenant cannot be combined with --namespace or --topic")
 	case strings.Contains(r.tenant, "/"):
-		return session.Invalidf("%q is no tenant; a namespace is given by --namespace", r.tenant)
+		return session.Invalidf("%q is not a tenant name; for a namespace, use --namespace", r.tenant)
 	case r.tenant != "":
 		r.request.Only = r.tenant
 	case r.topic != "":
@@ -138,7 +139,7 @@ func (r *restore) run(ctx context.Context, c session.Call) error {
 func (r *restore) commitOffsets(ctx context.Context, c session.Call) (notes []string, _ error) {
 	offsets, err := c.Admin.BackupOffsets(ctx, r.request)
 	if err != nil {
-		return nil, session.Fail(session.CodeOf(err), fmt.Errorf("the offsets of Kafka's groups are not restored: %w", err),
+		return nil, session.Fail(session.CodeOf(err), fmt.Errorf("the offsets of Kafka consumer groups were not restored: %w", err),
 			"Run the same command again.")
 	}
 	byGroup := map[string][]adminclient.GroupOffset{}
@@ -149,7 +150,7 @@ func (r *restore) commitOffsets(ctx context.Context, c session.Call) (notes []st
 	for _, id := range slices.Sorted(maps.Keys(byGroup)) {
 		switch n, err := commitMissing(ctx, c, id, byGroup[id]); {
 		case err != nil:
-			failed = append(failed, fmt.Errorf("the group %s has not got its offsets: %w", id, err))
+			failed = append(failed, fmt.Errorf("the offsets of the group %s were not restored: %w", id, err))
 		case n > 0:
 			notes = append(notes, fmt.Sprintf("The Kafka group %s has its offsets in %s again.", id, units.Plural(n, "partition")))
 		}

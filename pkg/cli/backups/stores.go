@@ -33,16 +33,17 @@ func Stores(s *session.Session) *cobra.Command {
 		"The command ends with code 7 if some cannot be replaced."
 	repair.Flags().BoolVar(&st.all, "all", false, "read every object, and not only those that are missing or known to be damaged")
 
-	accept := s.Destructive(s.AdminCommand("accept-loss [TOPIC]", "Let readers go on behind ledgers that are lost", st.acceptLoss))
+	accept := s.Destructive(s.AdminCommand("accept-loss [TOPIC]",
+		"Drop lost ledgers, so that consumers can continue after them", st.acceptLoss))
 	accept.Long = "Readers wait at a ledger whose objects are damaged or missing. This takes such ledgers out of their topics, or only\n" +
 		"out of TOPIC, so that readers skip them. It first looks for every other copy again."
 
 	move := s.Destructive(s.AdminCommand("move FROM TO", "Move all messages and backups to another store while the cluster serves", st.move))
 	move.Long = "FROM and TO are names of stores in the brokers' settings. Nothing is deleted in FROM, but the cluster never uses that\n" +
-		"name again. If the move is cut short, the same command completes it."
+		"name again. If the move is interrupted, run the same command again."
 	move.Example = "  geminga stores move main new\n  geminga stores move main new --lost"
 	move.Flags().BoolVar(&st.lost, "lost", false,
-		"FROM is gone or damaged: take its messages from other copies, and go on without those that have none")
+		"FROM is gone or damaged: take its messages from other copies, and leave out those that have no other copy")
 
 	adopt := s.Destructive(s.AdminCommand("adopt CLUSTER", "Take over the objects and backups of a cluster that is gone", st.adopt))
 	adopt.Long = "A restored cluster reads the objects of its source, and nobody deletes those once the source is gone. After this command,\n" +
@@ -50,12 +51,13 @@ func Stores(s *session.Session) *cobra.Command {
 	adopt.Flags().BoolVar(&st.undo, "undo", false, "stop deleting that cluster's objects and backups")
 
 	takeOver := s.Destructive(s.AdminCommand("take-over", "End a fork whose other history is gone, as after a rollback", st.takeOver))
-	takeOver.Long = "A cluster stops deleting objects when a copy of it has used its stores. Run this on the one that goes on, when the\n" +
+	takeOver.Long = "A cluster stops deleting objects when a copy of it has used its stores. Run this on the " +
+		"copy that you keep, when the\n" +
 		"other is gone for good. It is refused if the other is running."
 
 	separate := s.AdminCommand("separate", "End a fork by making this clone a cluster of its own", st.separate)
 	separate.Long = "Run this on the clone when both it and its original are to go on. The clone gets its own folders in the stores, and\n" +
-		"the original keeps the objects that the clone needs. Older builds cannot open the clone afterwards."
+		"the original keeps the objects that the clone needs. Older versions cannot open the clone afterwards."
 	separate.Flags().BoolVar(&st.force, "force", false, "separate although this cluster has not noticed that it is a clone")
 
 	cmd := session.Group("stores", "Check, repair and move object stores", list, repair, accept, move, adopt, takeOver, separate)
@@ -228,9 +230,9 @@ func (st *storeCommands) move(ctx context.Context, c session.Call) error {
 		return err
 	}
 	question := fmt.Sprintf("This copies all messages and backups of the store %s to %s, and stops using %[1]s. "+
-		"Older builds cannot open the cluster afterwards.", r.From, r.To)
+		"Older versions cannot open the cluster afterwards.", r.From, r.To)
 	if st.lost {
-		question += " What neither that store nor another copy has stays missing."
+		question += " Messages that have no readable copy anywhere stay missing."
 	}
 	done, err := confirmAndRun(ctx, c, r, question)
 	if done.Moved == nil || err != nil && len(done.Missing) == 0 {
@@ -254,7 +256,7 @@ func checkAllBrokersHave(ctx context.Context, c session.Call, store string) erro
 	}
 	for _, b := range cluster.Brokers {
 		if b.Daemon == nil {
-			return session.Fail(session.Unhealthy, fmt.Errorf("the broker %s does not answer, or is of an older build", b.Name), "")
+			return session.Fail(session.Unhealthy, fmt.Errorf("the broker %s does not answer, or runs an older version", b.Name), "")
 		}
 		if !slices.Contains(b.Stores, store) {
 			return session.Fail(session.Usage, fmt.Errorf("the settings of the broker %s name no object store %q", b.Name, store),
@@ -284,7 +286,7 @@ func (st *storeCommands) adopt(ctx context.Context, c session.Call) error {
 	}
 	done, err := confirmAndRun(ctx, c, adminclient.BackupRequest{Kind: "adopt", Cluster: cluster}, fmt.Sprintf(
 		"This cluster will delete the backups of %s by its own retention, and then the objects that it does not need. "+
-			"If that cluster is only stopped, or runs an older build, it loses offloaded messages.", cluster))
+			"If that cluster is only stopped, or runs an older version, it loses offloaded messages.", cluster))
 	if err != nil {
 		return err
 	}

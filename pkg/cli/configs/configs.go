@@ -18,14 +18,14 @@ import (
 
 // Command returns the commands for configs.
 func Command(s *session.Session) *cobra.Command {
-	list := s.AdminCommand("list TOPIC [NAME...]", "List a topic's configs, and which of them it sets itself", listConfigs)
+	list := s.AdminCommand("list TOPIC [NAME...]", "List a topic's configs, and show which of them differ from the defaults", listConfigs)
 	list.Aliases = []string{"get"}
-	set := s.AdminCommand("set TOPIC NAME=VALUE...", "Set configs of a topic, all or none", setConfigs)
+	set := s.AdminCommand("set TOPIC NAME=VALUE...", "Set one or more configs of a topic atomically", setConfigs)
 	set.Long = "Sets configs, with Kafka's names and units. It asks first if the change can delete messages, " +
 		"or moves keys to other partitions."
 	set.Example = "  geminga configs set prices cleanup.policy=compact\n  geminga configs set clicks retention.ms=86400000"
-	unset := s.AdminCommand("unset TOPIC NAME...", "Give configs of a topic their defaults again", unsetConfigs)
-	return session.Group("configs", "Show and set Kafka's configs of a topic", list, s.Destructive(set), s.Destructive(unset))
+	unset := s.AdminCommand("unset TOPIC NAME...", "Reset configs of a topic to their defaults", unsetConfigs)
+	return session.Group("configs", "Show and set the Kafka configs of a topic", list, s.Destructive(set), s.Destructive(unset))
 }
 
 // Parse reads NAME=VALUE. A value may have commas and equals signs.
@@ -153,9 +153,9 @@ func (t topic) risks(changes map[string]*string, partitions int) (lines []string
 		}
 	}
 	if sets && !t.KafkaTopic && partitions > 1 {
-		lines = append(lines, "This makes it one of Kafka's topics, for good. geminga, the console, and the "+
+		lines = append(lines, "This permanently makes it a Kafka topic. geminga, the console, and the "+
 			"REST and WebSocket producers",
-			"then send keys where Kafka's Java producer does, and no longer where Pulsar's clients do.")
+			"then choose a key's partition as Kafka's Java producer does, and no longer as Pulsar clients do.")
 	}
 	return lines
 }

@@ -52,12 +52,12 @@ func (s settings) flag(name string, otherwise bool) (bool, error) {
 	case "false":
 		return false, nil
 	}
-	return false, fmt.Errorf("%s must be true or false, with no comment behind it", name)
+	return false, fmt.Errorf("%s must be true or false, with no comment after it", name)
 }
 
 func parseSettings(text []byte) (settings, error) {
 	if bytes.Contains(text, []byte{0}) {
-		return nil, errors.New("a NUL byte: the file is no text, or mixes encodings; save it as UTF-8")
+		return nil, errors.New("the file contains a NUL byte, so it is not text or mixes encodings; save it as UTF-8")
 	}
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	if !utf8.Valid(text) {
@@ -97,7 +97,7 @@ func parseClientConf(text []byte) (c Context, _ error) {
 	case c.URL == "":
 		return c, errors.New("it sets no webServiceUrl, such as webServiceUrl=" + DefaultURL)
 	case keyStore:
-		return c, errors.New("useKeyStoreTls: Java's key stores are not read; export them as PEM, and set tlsTrustCertsFilePath")
+		return c, errors.New("useKeyStoreTls: Java key stores are not supported; export them as PEM, and set tlsTrustCertsFilePath")
 	}
 	if err := cmp.Or(nameErr, insecureErr, storeErr, c.readPlugin(s.text("authPlugin"), s.text("authParams"))); err != nil {
 		return c, err

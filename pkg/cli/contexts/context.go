@@ -35,7 +35,7 @@ type Context struct {
 // AdminURLs returns one URL for each host.
 func (c Context) AdminURLs() ([]string, error) {
 	if strings.HasPrefix(c.URL, "pulsar") && strings.Contains(c.URL, "://") && !strings.Contains(c.URL, "@") {
-		return nil, fmt.Errorf("%.200q is a service URL; that of the admin REST is like %s", c.URL, DefaultURL)
+		return nil, fmt.Errorf("%.200q is a service URL; the admin URL looks like %s", c.URL, DefaultURL)
 	}
 	return splitURL(c.URL, DefaultURL, "http", "https")
 }
@@ -53,7 +53,7 @@ func splitURL(text, example string, schemes ...string) (urls []string, err error
 	if strings.Contains(text, "@") {
 		return nil, errors.New("a URL must not contain a user or password: give them with --user and --password-file")
 	}
-	bad := fmt.Errorf("%.200q is no URL of the form %s, with %s", text, example, strings.Join(schemes[:2], ":// or ")+"://")
+	bad := fmt.Errorf("%.200q is not a URL of the form %s, with %s", text, example, strings.Join(schemes[:2], ":// or ")+"://")
 	scheme, hosts, _ := strings.Cut(text, "://")
 	scheme = strings.ToLower(scheme)
 	for host := range strings.SplitSeq(strings.ReplaceAll(hosts, ";", ","), ",") {
@@ -83,7 +83,7 @@ func (c Context) Check() error {
 	case serviceErr != nil:
 		return serviceErr
 	case (c.CertFile == "") != (c.KeyFile == ""):
-		return errors.New("a client certificate needs both its file and that of its key")
+		return errors.New("a client certificate needs both a certificate file and a key file")
 	}
 	return nil
 }

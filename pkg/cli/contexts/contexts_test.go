@@ -52,8 +52,8 @@ func TestFaultsAreNamedAndSecretsAreNot(t *testing.T) {
 	const url = "webServiceUrl=http://a\n"
 	for text, words := range map[string]string{
 		"":                                      "no webServiceUrl",
-		"webServiceUrl=a:8080":                  "no URL of the form",
-		"webServiceUrl=http://a:8080 # mine":    "no URL of the form",
+		"webServiceUrl=a:8080":                  "not a URL of the form",
+		"webServiceUrl=http://a:8080 # mine":    "not a URL of the form",
 		"webServiceUrl=pulsar://a:6650":         "is a service URL",
 		"webServiceUrl=http://me:s3cret@a:8080": "must not contain a user",
 		url + "useKeyStoreTls=true":             "PEM",

@@ -70,7 +70,7 @@ func (c Credentials) Data() (string, error) {
 		token, where = strings.TrimSpace(string(text)), c.String()
 	}
 	if token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r >= unicode.MaxASCII }) {
-		return "", fmt.Errorf("%s is empty or more than one word; brokerd tokens create makes one", where)
+		return "", fmt.Errorf("%s is empty or has more than one word; brokerd tokens create makes a token", where)
 	}
 	return token, nil
 }
@@ -89,7 +89,7 @@ func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		if strings.Contains(path, "eyJ") && strings.Count(path, ".") >= 2 {
-			return nil, errors.New("a token stands where the name of its file belongs")
+			return nil, errors.New("this looks like a token; give the name of a file that contains the token")
 		}
 		return nil, err
 	}

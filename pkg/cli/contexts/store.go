@@ -24,10 +24,10 @@ const suffix = ".conf"
 // Path returns the file of a context.
 func (s Store) Path(name string) (string, error) {
 	if !regexp.MustCompile(`^[\pL\pN_][\pL\pN_.-]{0,99}$`).MatchString(name) {
-		return "", fmt.Errorf("%.100q is no name for a context: use letters, digits and _.-", name)
+		return "", fmt.Errorf("%.100q is not a valid context name: use letters, digits and _.-", name)
 	}
 	if s.Dir == "" {
-		return "", errors.New("contexts have no directory: set HOME or XDG_CONFIG_HOME")
+		return "", errors.New("there is no directory to store contexts in: set HOME or XDG_CONFIG_HOME")
 	}
 	return filepath.Join(s.Dir, name+suffix), nil
 }

@@ -31,7 +31,7 @@ func Command(s *session.Session) *cobra.Command {
 		cmd.Long += fmt.Sprintf("\n  %-14s %s", c.name, c.finds)
 	}
 	cmd.Example = "  geminga doctor --skip racks,auto-creation\n  geminga doctor --bundle report.zip"
-	cmd.Flags().StringSliceVar(&d.skip, "skip", nil, "leave out these `CHECKS`, with commas between them")
+	cmd.Flags().StringSliceVar(&d.skip, "skip", nil, "skip these `CHECKS` (comma-separated)")
 	cmd.Flags().StringVar(&d.bundle, "bundle", "",
 		"also write what a bug report needs to this new zip `FILE`, without secrets or messages")
 	session.CompleteWith(cmd, "skip", checkNames()...)
@@ -70,7 +70,8 @@ func (d *command) run(ctx context.Context, c session.Call) error {
 func (d *command) gather(ctx context.Context, c session.Call, f *facts) (err error) {
 	f.Cluster, err = c.Admin.Checkup(ctx, false)
 	if adminclient.IsNotFound(err) {
-		return session.Fail(session.Failed, errors.New("this broker makes no reports: it is of an older build, or no Geminga"),
+		return session.Fail(session.Failed, errors.New("this broker does not support the checks: it runs an older "+
+			"version, or is not Geminga"),
 			"Give the --url of an upgraded broker. geminga cluster status works with older ones.")
 	}
 	if err != nil {
@@ -105,7 +106,7 @@ func (r result) print(out *terminal.Stream) {
 		out.Line("Passed: %s.", strings.Join(r.Passed, ", "))
 	}
 	if len(r.Unchecked) > 0 {
-		out.Line("Not checked, for lack of a report: %s.", some(r.Unchecked))
+		out.Line("Not checked, because no daemon reported on them: %s.", some(r.Unchecked))
 	}
 	if len(r.Skipped) > 0 {
 		out.Line("Skipped: %s.", strings.Join(r.Skipped, ", "))

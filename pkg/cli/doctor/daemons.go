@@ -26,8 +26,9 @@ func checkHealth(f *facts, found *findings) {
 	}
 	for _, a := range slices.Concat(f.Brokers, f.Bookies) {
 		if a.Error != "" {
-			found.add("Daemons have made no report, and the other checks leave them out.",
-				"See that they run, and that brokers reach each other's web ports as superusers.", a.Name+" ("+a.Error+")")
+			found.add("Some daemons did not report, so the other checks leave them out.",
+				"Check that they are running, and that the brokers can reach each other's web ports as "+
+					"superusers.", a.Name+" ("+a.Error+")")
 		}
 	}
 }
@@ -69,7 +70,7 @@ func checkBuilds(f *facts, found *findings) {
 		return
 	}
 	for _, build := range slices.Sorted(maps.Keys(byBuild)) {
-		found.add("The daemons are of different builds.",
+		found.add("The daemons run different versions.",
 			"Finish the upgrade before you use new features: docs/operating/upgrading.md.",
 			build+" ("+strings.Join(byBuild[build], ", ")+")")
 	}
@@ -79,11 +80,11 @@ func checkSettings(f *facts, found *findings) {
 	for _, d := range f.daemons() {
 		if d.UnknownSettings > 0 {
 			found.add("Settings with unknown names have no effect.",
-				"The start of the daemon's log names them. Correct them, and start it with --strict-config.", d.Name)
+				"The daemon logs those names when it starts. Correct them, and start the daemon with --strict-config.", d.Name)
 		}
 		if d.OpenFiles > 0 && d.OpenFiles < minOpenFiles {
 			found.add(fmt.Sprintf("The limit of open files is %d, and each connection needs one.", d.OpenFiles),
-				"Raise it, as with LimitNOFILE=524288 in a unit of systemd.", d.Name)
+				"Raise the limit, for example with LimitNOFILE=524288 in the systemd unit.", d.Name)
 		}
 		if len(d.Seeds) == 1 && len(f.Bookies) > 1 && namesOneBookie(d.Seeds[0], f.overview.Bookies) {
 			found.add("Brokers know only one bookie at their start, and cannot start without it.",

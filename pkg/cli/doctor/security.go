@@ -13,7 +13,7 @@ func checkSecurity(f *facts, found *findings) {
 	for _, b := range f.brokers() {
 		if ports := b.Clients.PlainPorts; len(ports) > 0 {
 			found.add("Clients can connect without TLS, by "+strings.Join(ports, ", ")+".",
-				"Open ports with TLS, and close these: docs/operating/security.md.", b.Name)
+				"Open ports with TLS, and close the ports without it: docs/operating/security.md.", b.Name)
 		}
 		if !b.Clients.Authentication {
 			found.add("Authentication is off.", "Set authenticationEnabled=true: docs/operating/authentication.md.", b.Name)
@@ -39,7 +39,7 @@ func checkSecurity(f *facts, found *findings) {
 }
 
 func checkCertificates(f *facts, found *findings) {
-	const renew = "Put a new one in its place. The daemons read it without a restart."
+	const renew = "Replace the certificate. The daemons load the new file without a restart."
 	for _, d := range f.daemons() {
 		for _, c := range d.Certificates {
 			which, end := fmt.Sprintf("The certificate %q in %s", c.Subject, c.File), c.NotAfter.UTC().Format("2006-01-02 at 15:04 MST")

@@ -19,7 +19,7 @@ func checkShareGroups(f *facts, found *findings) {
 			}
 			if g.DeadLetterError != "" {
 				found.add("Share groups cannot write their dead letters: "+g.DeadLetterError+".",
-					"Remove the cause. The records wait until then, and a group stops when too many do.", where)
+					"Remove the cause. The records wait until then, and a group stops if too many of its records are waiting.", where)
 			}
 		}
 	}

@@ -30,8 +30,8 @@ func checkBookies(f *facts, found *findings) {
 	default:
 		for _, g := range f.overview.Groups {
 			if len(g.Replicas) < minReplicas {
-				found.add("Groups have fewer than three replicas, and stop when one is lost.",
-					"Set ledgerGroupReplicas=3 on all bookies, and see that their disks have room.", g.Name())
+				found.add("Some Raft groups have fewer than three replicas, and stop if one replica is lost.",
+					"Set ledgerGroupReplicas=3 on all bookies, and make sure that their disks have room.", g.Name())
 			}
 		}
 	}
@@ -59,7 +59,7 @@ func checkRacks(f *facts, found *findings) {
 		for _, place := range slices.Sorted(maps.Keys(replicas)) {
 			if n := replicas[place]; place != "" && n > 1 && 2*n >= len(g.Replicas) {
 				found.add("Groups would lose their majority with the "+place+".",
-					"Spread the bookies over three machines, racks or zones, and name each one's in rack.", g.Name())
+					"Spread the bookies over three machines, racks or zones, and set rack on each bookie.", g.Name())
 			}
 		}
 	}

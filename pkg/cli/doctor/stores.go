@@ -50,7 +50,7 @@ func checkStores(f *facts, found *findings) {
 
 func checkLedgerIDs(f *facts, found *findings) {
 	if f.stores != nil && f.stores.LastLedger > maxPackedLedger {
-		found.add("A restore by an older build has raised the ledger ids beyond 2^35. That stops Pulsar's functions and connectors "+
+		found.add("A restore by version 0.4 has raised the ledger ids beyond 2^35. That stops Pulsar's functions and connectors "+
 			"that run with EFFECTIVELY_ONCE.",
 			"If you use none, skip this check. Otherwise see \"Ledger ids beyond 2^35\" in docs/operating/upgrading.md.")
 	}

@@ -57,9 +57,9 @@ func describeLoss(ctx context.Context, c session.Call, what string, topics []str
 		}
 	}
 	return []string{
-		fmt.Sprintf("This deletes %s, with its place in %s and a lag of %s.", what, units.Plural(partitions, "partition"),
+		fmt.Sprintf("This deletes %s, with its offsets in %s and a lag of %s.", what, units.Plural(partitions, "partition"),
 			units.Plural(lag, "message")),
-		"Consumers that come later begin where their auto.offset.reset says. Messages that only this group " +
-			"keeps are deleted too.",
+		"Consumers that join later start according to their auto.offset.reset. Messages that are kept only for this group " +
+			"are deleted too.",
 	}, nil
 }

@@ -17,17 +17,17 @@ import (
 
 // Command returns the commands for groups.
 func Command(s *session.Session) *cobra.Command {
-	list := s.AdminCommand("list [WORD...]", "List Kafka's groups with their state, members and lag", listGroups)
-	list.Long = "Lists the groups that have all the words in their names or in those of their topics.\n" +
-		"The lag may be some seconds old; geminga groups show has that of now."
+	list := s.AdminCommand("list [WORD...]", "List Kafka consumer groups with their state, members and lag", listGroups)
+	list.Long = "Lists the groups whose name, or whose topics' names, contain all the given words.\n" +
+		"The lag may be some seconds old; geminga groups show prints the current lag."
 	show := s.AdminCommand("show GROUP", "Show a group's members with their partitions, and its offsets and lag", showGroup)
-	return session.Group("groups", "See, reset and delete Kafka's consumer groups", list, show, resetCommand(s), deleteCommand(s))
+	return session.Group("groups", "Show, reset and delete Kafka consumer groups", list, show, resetCommand(s), deleteCommand(s))
 }
 
 func hintOfGroup(err error) error {
 	err = session.HintOn(session.NotFound, err, "geminga groups list and geminga topics list show what exists.")
 	return session.HintOn(session.Conflict, err,
-		"Stop its consumers; geminga groups show names them. One that was killed stays a member until its session times out.")
+		"Stop its consumers; geminga groups show names them. A consumer that was killed stays a member until its session times out.")
 }
 
 func listGroups(ctx context.Context, c session.Call) error {

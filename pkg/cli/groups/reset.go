@@ -30,15 +30,15 @@ type reset struct {
 
 func resetCommand(s *session.Session) *cobra.Command {
 	r := &reset{}
-	cmd := s.AdminCommand("reset GROUP", "Make a group without members go on at another offset or time", r.run)
+	cmd := s.AdminCommand("reset GROUP", "Move the offsets of a group that has no members to another offset or time", r.run)
 	cmd.Long = "Shows the old and the new offset of each partition, asks, and then commits them all at once.\n" +
-		"An offset outside a partition becomes its start or its end. With --topic it also creates a missing group."
+		"An offset outside a partition's range is moved to the nearest end. With --topic, a missing group is created."
 	cmd.Example = "  geminga groups reset billing --to 2h --dry-run\n" +
 		"  geminga groups reset billing --topic orders --partition 3 --to 1500\n" +
 		"  geminga groups reset billing --shift -10"
 	f := cmd.Flags()
 	f.StringVar(&r.to, "to", "", "the `POSITION`: earliest, latest, an offset, how long ago, or a date and time")
-	f.Int64Var(&r.shift, "shift", 0, "move each committed offset by this `NUMBER`; a negative one goes back")
+	f.Int64Var(&r.shift, "shift", 0, "move each committed offset by this `NUMBER`; a negative number moves back")
 	f.StringArrayVarP(&r.topics, "topic", "t", nil,
 		"only this `TOPIC`; can be repeated (default: all in which the group has offsets)")
 	f.IntSliceVar(&r.partitions, "partition", nil, "only the partitions with these `NUMBERS`, as in 0,2")
@@ -134,5 +134,5 @@ func consequences(plan adminclient.ResetPlan) string {
 			again, skipped = again+max(0, from-m.To), skipped+max(0, m.To-from)
 		}
 	}
-	return fmt.Sprintf("It would get %s again, and never get %s.", units.Plural(again, "message"), units.Count(skipped))
+	return fmt.Sprintf("It would receive %s again, and skip %s.", units.Plural(again, "message"), units.Count(skipped))
 }

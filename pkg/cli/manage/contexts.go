@@ -102,7 +102,7 @@ func checkContext(ctx context.Context, c session.Call) error {
 		if _, err := c.Admin.Clusters(ctx); err != nil {
 			return err
 		}
-		return c.Done("The broker answers, and does not tell your role.")
+		return c.Done("The broker answers, but does not report your role.")
 	}
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func checkContext(ctx context.Context, c session.Call) error {
 func (c contextCommands) add() *cobra.Command {
 	var user, passwordFile string
 	var use, replace bool
-	cmd := c.Command("add NAME", "Store what the flags say as a context", func(ctx context.Context, args []string) error {
+	cmd := c.Command("add NAME", "Store the connection flags as a context", func(ctx context.Context, args []string) error {
 		name := args[0]
 		stored, err := c.fromFlags(ctx, user, passwordFile)
 		if err != nil {
@@ -143,14 +143,15 @@ func (c contextCommands) add() *cobra.Command {
 		}
 		return c.Done("Stored the context %s.", name)
 	})
-	cmd.Long = "Stores --url and the other flags that say how to reach a cluster, over what --client-conf or --context has.\n" +
-		"Of a token's file the path is stored. With --token-file - the token is read from standard input, and is stored itself."
+	cmd.Long = "Stores --url and the other flags that say how to reach a cluster. They override the values of " +
+		"--client-conf or --context.\n" +
+		"For a token file, only the path is stored. With --token-file -, the token is read from standard input and stored in the context."
 	cmd.Example = "  geminga contexts add prod --url https://broker:8443 --ca-file ca.pem --token-file admin.token --use\n" +
 		"  geminga contexts add old --client-conf /pulsar/conf/client.conf"
-	cmd.Flags().StringVar(&user, "user", "", "authenticate as the user of this `NAME`")
-	cmd.Flags().StringVar(&passwordFile, "password-file", "", "store the password in this `FILE`, or with - that on standard input")
+	cmd.Flags().StringVar(&user, "user", "", "authenticate as the user with this `NAME`")
+	cmd.Flags().StringVar(&passwordFile, "password-file", "", "read the password from this `FILE` (- for standard input), and store it")
 	cmd.Flags().BoolVar(&use, "use", false, "make it the current context")
-	cmd.Flags().BoolVar(&replace, "replace", false, "overwrite a context of this name")
+	cmd.Flags().BoolVar(&replace, "replace", false, "overwrite an existing context with this name")
 	return cmd
 }
 

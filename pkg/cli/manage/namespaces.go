@@ -16,7 +16,7 @@ func Namespaces(s *session.Session) *cobra.Command {
 	group := session.Group("namespaces", "List, create and delete namespaces",
 		s.AdminCommand("list [TENANT]", "List the namespaces that you may see", listNamespaces),
 		createNamespace(s),
-		s.AdminCommand("unload NAMESPACE", "Close all topics of a namespace; their clients open them again", unloadNamespace),
+		s.AdminCommand("unload NAMESPACE", "Unload all topics of a namespace; their clients reconnect", unloadNamespace),
 		deleteNamespace(s))
 	group.Aliases = append(group.Aliases, "ns")
 	return group

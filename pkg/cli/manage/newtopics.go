@@ -30,19 +30,18 @@ type creation struct {
 func createTopics(s *session.Session) *cobra.Command {
 	n := &creation{}
 	cmd := s.AdminCommand("create NAME...", "Create topics", n.run)
-	cmd.Long = "Creates topics. With --kafka or --config they are made as a Kafka client makes them: they " +
-		"have partitions, keep messages\n" +
-		"as Kafka does, are not deleted while unused, and their keys go where Kafka's Java producer sends them."
+	cmd.Long = "Creates topics. With --kafka or --config, they are Kafka topics. Those are always partitioned, keep messages\n" +
+		"as Kafka does, and are never deleted as inactive. Keys are assigned to partitions as by Kafka's Java producer."
 	cmd.Example = "  geminga topics create acme/shop/orders --partitions 4 --retention 7d\n" +
 		"  geminga topics create prices --partitions 6 --config cleanup.policy=compact"
 	f := cmd.Flags()
 	f.Uint16VarP(&n.partitions, "partitions", "p", 0,
-		"the `NUMBER` of partitions; by default none, and for Kafka's topics the broker's number")
-	f.StringVar(&n.retention, "retention", "", "keep messages that nobody needs for this `DURATION`, such as 7d, or unlimited")
+		"the `NUMBER` of partitions; by default none, or the broker's default for a Kafka topic")
+	f.StringVar(&n.retention, "retention", "", "keep acknowledged messages for this `DURATION`, such as 7d, or unlimited")
 	f.StringVar(&n.retentionSize, "retention-size", "",
-		"keep at most this `SIZE` of them in each partition, such as 10GiB, or unlimited")
-	f.StringArrayVarP(&n.configPairs, "config", "c", nil, "one of Kafka's configs, as `NAME=VALUE`; can be repeated")
-	f.BoolVar(&n.kafka, "kafka", false, "make it one of Kafka's topics, as any --config does")
+		"keep at most this `SIZE` of acknowledged messages in each partition, such as 10GiB, or unlimited")
+	f.StringArrayVarP(&n.configPairs, "config", "c", nil, "a Kafka topic config, as `NAME=VALUE`; can be repeated")
+	f.BoolVar(&n.kafka, "kafka", false, "create a Kafka topic; --config implies this")
 	addMayExist(cmd, &n.mayExist)
 	cmd.PreRunE = func(*cobra.Command, []string) error { return session.Invalid(n.parseFlags()) }
 	return cmd
@@ -102,7 +101,7 @@ func (n *creation) run(ctx context.Context, c session.Call) error {
 			return err
 		}
 		if (n.kafka || n.retains()) && (!name.IsPersistent() || name.Partition >= 0) {
-			return session.Invalidf("%s is not persistent, or is a partition, so it has neither a retention nor configs", name)
+			return session.Invalidf("%s is not persistent, or is a partition, so it cannot have a retention or configs", name)
 		}
 		t, err := n.create(ctx, c, adminclient.Topic{Name: name, Partitions: int(n.partitions)})
 		if err == nil && !n.kafka && n.retains() {

@@ -17,7 +17,7 @@ import (
 // Permissions returns the commands for permissions.
 func Permissions(s *session.Session) *cobra.Command {
 	grant := s.AdminCommand("grant TOPIC|NAMESPACE ROLE ACTION...",
-		"Let a role produce or consume, beside what it may already", grantActions)
+		"Grant a role produce or consume, in addition to its present grants", grantActions)
 	grant.Example = "  geminga permissions grant acme/shop checkout produce\n  geminga permissions grant " +
 		"acme/shop/orders billing consume"
 	names := grant.ValidArgsFunction
@@ -27,12 +27,12 @@ func Permissions(s *session.Session) *cobra.Command {
 		}
 		return knownActions(), cobra.ShellCompDirectiveNoFileComp
 	}
-	return session.Group("permissions", "Say which roles may produce and consume",
+	return session.Group("permissions", "Manage which roles may produce and consume",
 		s.AdminCommand("list TOPIC|NAMESPACE", "List what roles may do", listPermissions),
 		grant,
-		s.AdminCommand("revoke TOPIC|NAMESPACE ROLE", "Take from a role what it was granted there", revokeRole),
+		s.AdminCommand("revoke TOPIC|NAMESPACE ROLE", "Revoke a role's grants on a namespace or topic", revokeRole),
 		s.AdminCommand("reserve NAMESPACE NAME [ROLE...]",
-			"Keep the subscriptions of a name for some roles, or without a role open them to all", reserveSubscription))
+			"Reserve a subscription name for some roles; without roles, open it to all", reserveSubscription))
 }
 
 // permission is a row of the list: the actions of a role, or a subscription that is reserved for it.
@@ -95,7 +95,8 @@ func grantActions(ctx context.Context, c session.Call) error {
 	role, actions := c.Args[1], strings.Split(strings.Join(c.Args[2:], ","), ",")
 	for _, action := range actions {
 		if !slices.Contains(knownActions(), action) {
-			return session.Invalidf("%q is no action: there are produce and consume, and on a namespace also functions, sources, "+
+			return session.Invalidf("%q is not an action: the actions are produce and consume, and on a namespace also "+
+				"functions, sources, "+
 				"sinks and packages", action)
 		}
 	}

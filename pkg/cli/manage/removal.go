@@ -61,9 +61,9 @@ func (r *removal) run(ctx context.Context, c session.Call, what string) error {
 	}
 	hint := "Stop the clients, or add --force."
 	if r.force {
-		hint = "Stop the clients, which create topics."
+		hint = "Stop the clients, because they keep creating topics."
 	}
-	return session.HintOn(session.Conflict, err, hint+" Then run the command again: it goes on where it has stopped.")
+	return session.HintOn(session.Conflict, err, hint+" Then run the command again; it continues where it stopped.")
 }
 
 // withClients names a topic that would stop the removal halfway. Where the figures cannot be had, the broker refuses that topic

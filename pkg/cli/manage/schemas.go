@@ -27,15 +27,15 @@ const maxSchemaFile = 8 << 20
 // Schemas returns the commands for schemas.
 func Schemas(s *session.Session) *cobra.Command {
 	add := schemaCommand(s, "add TOPIC [FILE]", "Add a version to a topic's schema", addSchema)
-	add.Long = "Adds the definition in the file, or with - that on standard input. A primitive type, such as string, needs none.\n" +
-		"Without --type the file ends in .avsc or .proto, or is one for pulsar-admin schemas upload,\n" +
-		"or what geminga schemas show -o json prints."
+	add.Long = "Adds the definition in the file (- for standard input). A primitive type, such as string, needs no file.\n" +
+		"Without --type, the file must end in .avsc or .proto, be in the format of pulsar-admin schemas upload,\n" +
+		"or be the output of geminga schemas show -o json."
 	add.Example = "  geminga schemas add orders order.avsc\n  geminga schemas add names --type string"
 	return session.Group("schemas", "Show, add, check and delete the schemas of topics",
 		s.AdminCommand("list TOPIC", "List the versions of a topic's schema", listSchemas),
 		s.AdminCommand("show TOPIC [VERSION]", "Print the definition of the newest version, or of another", showSchema),
 		add,
-		schemaCommand(s, "check TOPIC [FILE]", "Say whether a version could be added, and add none", checkSchema),
+		schemaCommand(s, "check TOPIC [FILE]", "Check whether a new version is compatible, without adding it", checkSchema),
 		s.Destructive(s.AdminCommand("delete TOPIC", "Delete all versions of a topic's schema", deleteSchema)))
 }
 
@@ -72,7 +72,7 @@ func showSchema(ctx context.Context, c session.Call) error {
 	version := int64(adminclient.NewestVersion)
 	if len(c.Args) > 1 {
 		if version, err = strconv.ParseInt(c.Args[1], 10, 64); err != nil || version < 0 {
-			return session.Invalidf("%q is no version: they count from 0", c.Args[1])
+			return session.Invalidf("%q is not a version number: versions count from 0", c.Args[1])
 		}
 	}
 	v, err := c.Admin.Schema(ctx, topic, version)

@@ -18,10 +18,10 @@ import (
 
 // Subscriptions returns the commands for subscriptions.
 func Subscriptions(s *session.Session) *cobra.Command {
-	group := session.Group("subscriptions", "See why a backlog waits; reset, skip and clear it",
+	group := session.Group("subscriptions", "Show why a backlog is not consumed; reset, skip and clear subscriptions",
 		listSubscriptions(s),
 		s.AdminCommand("show TOPIC SUBSCRIPTION",
-			"Show a subscription's backlog, why it waits, what to do, and its consumers", showSubscription),
+			"Show a subscription's backlog and consumers, and why it is stuck if it is", showSubscription),
 		createSubscription(s),
 		resetSubscription(s),
 		s.Destructive(s.AdminCommand("skip TOPIC SUBSCRIPTION ENTRIES",
@@ -34,7 +34,7 @@ func Subscriptions(s *session.Session) *cobra.Command {
 
 func listSubscriptions(s *session.Session) *cobra.Command {
 	var stuck bool
-	cmd := s.AdminCommand("list [TOPIC]", "List subscriptions and Kafka groups, and why their backlogs wait",
+	cmd := s.AdminCommand("list [TOPIC]", "List subscriptions and Kafka groups with their backlogs and states",
 		func(ctx context.Context, c session.Call) error {
 			all, err := subscriptionsOf(ctx, c)
 			if err != nil {
@@ -52,8 +52,8 @@ func listSubscriptions(s *session.Session) *cobra.Command {
 			})
 		})
 	cmd.Long = "Lists the subscriptions and Kafka groups of a topic, of a --namespace, or of all topics, the worst first.\n" +
-		"A subscription's backlog counts entries, so a batch is one. That of a Kafka group counts messages."
-	cmd.Flags().BoolVar(&stuck, "stuck", false, "only those whose backlog does not move")
+		"A subscription's backlog counts entries, so a batch counts as one. The backlog of a Kafka group counts messages."
+	cmd.Flags().BoolVar(&stuck, "stuck", false, "list only the subscriptions whose backlog is not being consumed")
 	return cmd
 }
 
@@ -263,7 +263,7 @@ func (d destination) reset(ctx context.Context, admin *adminclient.Client, s sub
 
 func resetSubscription(s *session.Session) *cobra.Command {
 	var to string
-	cmd := s.AdminCommand("reset TOPIC SUBSCRIPTION", "Make a subscription go on at another time or message",
+	cmd := s.AdminCommand("reset TOPIC SUBSCRIPTION", "Move a subscription to another time or message",
 		func(ctx context.Context, c session.Call) error {
 			d, err := parseDestination(to, time.Now())
 			if err != nil {
@@ -275,14 +275,16 @@ func resetSubscription(s *session.Session) *cobra.Command {
 					return "", session.Fail(session.Usage, errors.New("a message id belongs to one partition"),
 						"Name it, as in "+c.Args[0]+"-partition-0.")
 				}
-				return fmt.Sprintf("This resets %s to %s. It never gets what is before, and gets again what is behind.", s, d.words), nil
+				return fmt.Sprintf("This resets %s to %s. It skips all earlier messages, and receives all later "+
+					"ones again.", s, d.words), nil
 			}, func(s subscription) error { return d.reset(ctx, c.Admin, s) })
 			if err != nil {
 				return err
 			}
 			return moved(ctx, c, fmt.Sprintf("Reset %s to %s", sub, d.words))
 		})
-	cmd.Long = "Moves a subscription forward or back. Only messages that retention or another subscription has kept can come again."
+	cmd.Long = "Moves a subscription forward or back. It can receive again only those messages that retention or " +
+		"another subscription has kept."
 	cmd.Example = "  geminga subscriptions reset orders billing --to 2h\n  geminga subscriptions reset orders billing --to earliest"
 	cmd.Flags().StringVar(&to, "to", "", "the `POSITION`: earliest, latest, how long ago, a date and time, or a message id")
 	session.CompleteWith(cmd, "to", "earliest", "latest")
@@ -292,12 +294,12 @@ func resetSubscription(s *session.Session) *cobra.Command {
 func skipEntries(ctx context.Context, c session.Call) error {
 	n, err := strconv.ParseInt(c.Args[2], 10, 64)
 	if err != nil || n < 1 {
-		return session.Invalidf("%q is no number of entries", c.Args[2])
+		return session.Invalidf("%q is not a number of entries", c.Args[2])
 	}
 	sub, err := change(ctx, c, func(s subscription) (string, error) {
 		if s.topic.Partitions > 0 {
 			example := max(0, slices.IndexFunc(s.partitions, func(backlog int64) bool { return backlog > 0 }))
-			return "", session.Fail(session.Usage, errors.New("each partition has its own first entries"),
+			return "", session.Fail(session.Usage, errors.New("entries can be skipped only in one partition at a time"),
 				fmt.Sprintf("Name one, as in %s-partition-%d.", c.Args[0], example))
 		}
 		if s.stats.ShareGroup != nil {
@@ -330,11 +332,12 @@ func deleteSubscription(s *session.Session) *cobra.Command {
 	cmd := s.AdminCommand("delete TOPIC SUBSCRIPTION", "Delete a subscription with its backlog",
 		func(ctx context.Context, c session.Call) error {
 			sub, err := change(ctx, c, func(s subscription) (string, error) {
-				return fmt.Sprintf("This deletes the subscription %s. Messages that only it keeps are deleted too.", s), nil
+				return fmt.Sprintf("This deletes the subscription %s. Messages that are kept only for this subscription "+
+					"are deleted too.", s), nil
 			}, func(s subscription) error {
 				err := c.Admin.DeleteSubscription(ctx, s.topic.Name, s.name, force)
 				return session.HintOn(session.Conflict, err,
-					"Stop its consumers, or add --force. Consumers that go on running may create it again.")
+					"Stop its consumers, or add --force. Consumers that keep running may create it again.")
 			})
 			if err != nil {
 				return err

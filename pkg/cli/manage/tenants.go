@@ -103,7 +103,7 @@ func updateTenant(s *session.Session) *cobra.Command {
 			}
 			for _, role := range remove {
 				if !slices.Contains(t.AdminRoles, role) {
-					return session.Fail(session.NotFound, fmt.Errorf("%q is no admin of %s", role, c.Args[0]),
+					return session.Fail(session.NotFound, fmt.Errorf("%q is not an admin of %s", role, c.Args[0]),
 						"geminga tenants show "+c.Args[0]+" names its admins.")
 				}
 			}

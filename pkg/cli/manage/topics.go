@@ -22,14 +22,14 @@ import (
 func Topics(s *session.Session) *cobra.Command {
 	return session.Group("topics", "List, create, inspect and delete topics",
 		listTopics(s),
-		s.AdminCommand("show TOPIC", "Show a topic's figures, partitions, producers and subscriptions", showTopic),
+		s.AdminCommand("show TOPIC", "Show a topic's statistics, partitions, producers and subscriptions", showTopic),
 		s.AdminCommand("stats TOPIC", "Print all of Pulsar's stats of a topic, as JSON", printStats),
-		s.AdminCommand("offsets TOPIC", "Show the first and the last of Kafka's offsets in each partition", showOffsets),
+		s.AdminCommand("offsets TOPIC", "Show the first and the last Kafka offset of each partition", showOffsets),
 		createTopics(s),
 		s.AdminCommand("grow TOPIC PARTITIONS", "Raise the number of partitions", growTopic),
-		s.AdminCommand("unload TOPIC", "Close a topic; its clients open it again", unloadTopic),
+		s.AdminCommand("unload TOPIC", "Unload a topic; its clients reconnect", unloadTopic),
 		s.Destructive(s.AdminCommand("compact TOPIC",
-			"Keep the latest message of each key, and wait until that is done", compactTopic)),
+			"Compact a topic to the latest message of each key, and wait until it is done", compactTopic)),
 		s.Destructive(s.AdminCommand("truncate TOPIC", "Delete all messages, and keep the topic and its subscriptions", truncateTopic)),
 		deleteTopics(s))
 }
@@ -176,7 +176,7 @@ func showOffsets(ctx context.Context, c session.Call) error {
 }
 
 func addMayExist(cmd *cobra.Command, mayExist *bool) {
-	cmd.Flags().BoolVar(mayExist, "if-not-exists", false, "succeed, and change nothing, if it exists")
+	cmd.Flags().BoolVar(mayExist, "if-not-exists", false, "succeed without a change if it already exists")
 }
 
 // created reports the outcome of a creation.
@@ -187,7 +187,7 @@ func created(c session.Call, kind, name string, err error, mayExist bool) error 
 	case session.CodeOf(err) == session.Conflict && mayExist && strings.Contains(err.Error(), "exist"):
 		return c.Done("Created nothing: a %s of that name exists.", kind)
 	}
-	return session.HintOn(session.Conflict, err, "With --if-not-exists, one that exists is no error.")
+	return session.HintOn(session.Conflict, err, "To accept one that exists, add --if-not-exists.")
 }
 
 func describeTopic(t adminclient.Topic) string {
@@ -200,7 +200,7 @@ func describeTopic(t adminclient.Topic) string {
 func growTopic(ctx context.Context, c session.Call) error {
 	n, err := strconv.Atoi(c.Args[1])
 	if err != nil || n < 1 {
-		return session.Invalidf("%q is no number of partitions", c.Args[1])
+		return session.Invalidf("%q is not a number of partitions", c.Args[1])
 	}
 	t, err := findTopic(ctx, c, c.Args[0])
 	if err != nil {
@@ -208,7 +208,7 @@ func growTopic(ctx context.Context, c session.Call) error {
 	}
 	if t.Partitions == 0 || n < t.Partitions {
 		return session.Fail(session.Conflict, fmt.Errorf("%s has %s", t.Name, units.Plural(t.Partitions, "partition")),
-			"Only a partitioned topic can grow, and none can shrink. Create another with geminga topics create --partitions.")
+			"Only a partitioned topic can grow, and no topic can shrink. Create a new topic with geminga topics create --partitions.")
 	}
 	t.Partitions = n
 	if err := c.Wait("Adding partitions", func() error { return c.Admin.GrowTopic(ctx, t) }); err != nil {
@@ -234,8 +234,8 @@ func compactTopic(ctx context.Context, c session.Call) error {
 		return err
 	}
 	err = c.Confirm(ctx, func() ([]string, error) {
-		return []string{"This compacts " + describeTopic(t) + ". Consumers that read compacted then get only the latest",
-			"message of each key, and by default none without a key. Kafka's do so with cleanup.policy=compact."}, nil
+		return []string{"This compacts " + describeTopic(t) + ". Consumers with readCompacted then get only the latest",
+			"message of each key, and by default no message without a key. So do Kafka consumers if cleanup.policy is compact."}, nil
 	})
 	if err != nil {
 		return err
@@ -261,7 +261,7 @@ func compact(ctx context.Context, admin *adminclient.Client, name naming.TopicNa
 		}
 		select {
 		case <-ctx.Done():
-			return session.Fail(session.Interrupted, errors.New("interrupted; the broker goes on with the compaction"), "")
+			return session.Fail(session.Interrupted, errors.New("interrupted; the compaction keeps running on the broker"), "")
 		case <-time.After(pause):
 		}
 	}
@@ -331,7 +331,7 @@ func deleteTopics(s *session.Session) *cobra.Command {
 				}
 			}
 			return session.HintOn(session.Conflict, err,
-				"Stop its clients, or add --force. Clients that go on running may create it again.")
+				"Stop its clients, or add --force. Clients that keep running may create it again.")
 		})
 	cmd.Flags().BoolVar(&force, "force", false, "disconnect producers and consumers")
 	return s.Destructive(cmd)

@@ -18,10 +18,10 @@ import (
 
 // Transactions returns the commands for transactions.
 func Transactions(s *session.Session) *cobra.Command {
-	return session.Group("transactions", "See which transactions hold topics back, and abort them",
+	return session.Group("transactions", "Show the transactions that block readers, and abort them",
 		s.AdminCommand("list", "List the transactions that are open or ending, oldest first", listTransactions),
 		s.AdminCommand("show ID", "Show a transaction with its topics, subscriptions and groups", showTransaction),
-		s.Destructive(s.AdminCommand("abort ID", "Abort a transaction, so that the readers of its topics go on", abortTransaction)))
+		s.Destructive(s.AdminCommand("abort ID", "Abort a transaction, so that the readers of its topics can continue", abortTransaction)))
 }
 
 // transactionID leaves out Pulsar's parentheses, which a shell would take for its own.
@@ -34,7 +34,7 @@ func findTransaction(ctx context.Context, c session.Call) (adminclient.Transacti
 	coordinator, badMost := strconv.ParseUint(most, 10, 64)
 	sequence, badLeast := strconv.ParseUint(least, 10, 64)
 	if badMost != nil || badLeast != nil {
-		return adminclient.Transaction{}, session.Invalidf("%q is no transaction's id, such as 3:17 or (3,17)", c.Args[0])
+		return adminclient.Transaction{}, session.Invalidf("%q is not a transaction id, such as 3:17 or (3,17)", c.Args[0])
 	}
 	t, err := c.Admin.Transaction(ctx, coordinator, sequence)
 	return t, session.HintOn(session.NotFound, err, "geminga transactions list shows those that are open.")
@@ -118,7 +118,7 @@ func abortTransaction(ctx context.Context, c session.Call) error {
 		err = c.Confirm(ctx, func() ([]string, error) {
 			return []string{
 				fmt.Sprintf("This aborts the transaction %s, which holds %s.", id, participantsInBrief(&t)),
-				"Its messages are lost, also if a job has it in a checkpoint and would commit it later.",
+				"Its messages are lost, even if a job has stored the transaction in a checkpoint and would commit it later.",
 			}, nil
 		})
 	}

@@ -32,7 +32,7 @@ func startAcknowledger(ctx context.Context, consumer *client.Consumer, timeout t
 			}
 			err := finish(ctx, timeout, func(ctx context.Context) error { return consumer.AckAndWait(ctx, slices.Concat(all...)...) })
 			if err != nil {
-				a.err = fmt.Errorf("the last acknowledgements have no receipt: %w", err)
+				a.err = fmt.Errorf("the broker has not confirmed the last acknowledgements: %w", err)
 				failed()
 				return
 			}

@@ -52,7 +52,7 @@ func (c *composer) useSchema(schema *client.Schema) (err error) {
 	}
 	switch keyed := c.key+c.keySeparator != ""; {
 	case keyed && c.keyInValue():
-		return session.Invalidf(`the topic's schema has the key: write messages as {"key":…,"value":…}`)
+		return session.Invalidf(`the topic's schema includes the key: write messages as {"key":…,"value":…}`)
 	case c.tombstone && !keyed && !c.keyInValue():
 		return session.Invalidf("a tombstone needs a key: give --key or --key-separator")
 	}
@@ -79,7 +79,7 @@ func (c *composer) compose(text []byte) (client.Outgoing, error) {
 	if c.keySeparator != "" {
 		key, value, ok := bytes.Cut(text, separator(c.keySeparator))
 		if !ok {
-			return m, session.Invalidf("it has no %q behind a key", c.keySeparator)
+			return m, session.Invalidf("it has no %q after a key", c.keySeparator)
 		}
 		setKey(&m, key, false)
 		m.Payload = value

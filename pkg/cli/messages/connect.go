@@ -56,10 +56,10 @@ var refusalTable = map[pulsarpb.ServerError]struct {
 		"geminga subscriptions show names its consumers. To join them, give their --type. To only look at messages, use geminga tail."},
 	pulsarpb.ServerError_ProducerBusy: {session.Conflict, "geminga topics show names its producers."},
 	pulsarpb.ServerError_ProducerFenced: {
-		session.Conflict, "Another producer has the topic for itself: geminga topics show names it.",
+		session.Conflict, "Another producer has exclusive access to the topic: geminga topics show names it.",
 	},
 	pulsarpb.ServerError_TopicTerminatedError: {
-		session.Conflict, "A terminated topic never takes a message again.",
+		session.Conflict, "A terminated topic accepts no more messages.",
 	},
 	pulsarpb.ServerError_IncompatibleSchema: {
 		session.Conflict, "geminga schemas show prints the topic's schema.",
@@ -95,7 +95,7 @@ func explain(err error) error {
 	case errors.Is(err, schemacodec.ErrPayload):
 		return session.Fail(session.Usage, err, "geminga schemas show prints the schema. --raw sends bytes that are encoded already.")
 	case errors.Is(err, schemacodec.ErrSchema):
-		return session.Fail(session.Failed, err, "--raw does without the schema.")
+		return session.Fail(session.Failed, err, "--raw ignores the schema.")
 	}
 	return err
 }

@@ -43,19 +43,19 @@ func Consume(s *session.Session) *cobra.Command {
 		"It stops at a message that it cannot read, and leaves that in the backlog.\n" +
 		"It runs until Ctrl-C, unless --count, --drain or --idle says otherwise, and ends only when its " +
 		"acknowledgements are stored.\n" +
-		"With --offset in place of a subscription, it reads as a Kafka consumer without a group does, and acknowledges nothing."
+		"With --offset instead of a subscription, it reads as a Kafka consumer without a group does, and acknowledges nothing."
 	cmd.Example = "  geminga consume orders billing --count 10\n  geminga consume orders backup --drain -o json >orders.jsonl\n" +
 		"  geminga consume orders --partition 2 --offset 1500 --drain"
 	f := cmd.Flags()
 	f.Uint64VarP(&k.count, "count", "c", 0, "stop after this `NUMBER` of messages")
 	f.BoolVarP(&k.drain, "drain", "e", false, "stop when the backlog is empty")
-	f.BoolVar(&k.create, "create-topic", false, "create the topic if it is missing, and the broker lets clients do so")
+	f.BoolVar(&k.create, "create-topic", false, "create the topic if it is missing and the broker allows automatic creation")
 	f.Var(session.Duration(&k.idle), "idle", "stop when no message has come for this `DURATION`")
 	f.VarP(session.Choice(&k.kind, "exclusive", "shared", "failover", "key-shared"), "type", "t",
 		"the subscription's `TYPE`: exclusive, shared, failover or key-shared")
 	f.Var(session.Choice(&k.from, "earliest", "latest"), "from",
 		"the `POSITION` at which a new subscription begins: earliest or latest")
-	f.Var(&k.offset, "offset", "use no subscription, and begin at this one of Kafka's offsets, a `NUMBER`, in each partition")
+	f.Var(&k.offset, "offset", "read without a subscription, from this Kafka offset (a `NUMBER`) in each partition")
 	f.Var(&k.partition, "partition", "read only the partition with this `NUMBER`")
 	session.CompleteWith(cmd, "type", "exclusive", "shared", "failover", "key-shared")
 	session.CompleteWith(cmd, "from", "earliest", "latest")
@@ -64,10 +64,10 @@ func Consume(s *session.Session) *cobra.Command {
 		case f.Changed("count") && k.count == 0: // a script that has computed 0 wants none, not all
 			return session.Invalidf("--count must be more than 0")
 		case !k.offset.given && len(args) < 2:
-			return session.UsageError(cmd, errors.New("SUBSCRIPTION is missing, or --offset in its place"))
+			return session.UsageError(cmd, errors.New("give a SUBSCRIPTION, or --offset"))
 		case k.offset.given && (len(args) > 1 || f.Changed("from") || f.Changed("type") || k.create):
 			return session.Fail(session.Usage,
-				errors.New("--offset goes with neither a subscription nor --from, --type or --create-topic"),
+				errors.New("--offset cannot be combined with a subscription, --from, --type or --create-topic"),
 				"To move a subscription, use geminga subscriptions reset with an id that geminga tail --offset --verbose shows.")
 		}
 		return nil
@@ -106,7 +106,7 @@ func (k *consumption) run(ctx context.Context, args []string) error {
 		err = k.receiveAndAcknowledge(ctx)
 		_ = finish(ctx, closeTimeout, k.consumer.Close)
 		if errors.Is(err, errEncrypted) || errors.Is(err, client.ErrDamaged) {
-			return session.Fail(session.Failed, err, "It is not acknowledged. geminga subscriptions skip passes it over.")
+			return session.Fail(session.Failed, err, "It is not acknowledged. To skip it, use geminga subscriptions skip.")
 		}
 		return err
 	})
@@ -121,7 +121,7 @@ func (k *consumption) receiveAndAcknowledge(ctx context.Context) error {
 	err := k.receiveAll(receiving)
 	stop()
 	if unconfirmed := k.acks.wait(); unconfirmed != nil {
-		return session.Fail(session.Unreachable, unconfirmed, "Their messages are printed, and may come again.")
+		return session.Fail(session.Unreachable, unconfirmed, "Those messages have been printed, and may be delivered again.")
 	}
 	return err
 }

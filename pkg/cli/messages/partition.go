@@ -24,7 +24,7 @@ func (f *numberFlag) String() string { return strconv.FormatInt(f.value, 10) }
 func (f *numberFlag) Set(text string) error {
 	n, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
-		return errors.New("it is a whole number from 0")
+		return errors.New("it must be a whole number, 0 or more")
 	}
 	*f = numberFlag{int64(n), true}
 	return nil

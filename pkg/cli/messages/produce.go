@@ -40,8 +40,8 @@ type production struct {
 func Produce(s *session.Session) *cobra.Command {
 	p := &production{Session: s, compression: "none"}
 	cmd := s.Command("produce TOPIC [MESSAGE...]", "Send messages: the arguments, or each line of standard input", p.run)
-	cmd.Long = "Sends each argument as a message, or without one each line of standard input that is not empty.\n" +
-		"If the topic has a schema, a message is written as JSON and is encoded by it.\n" +
+	cmd.Long = "Sends each argument as a message. Without arguments, it sends each non-empty line of standard input.\n" +
+		"If the topic has a schema, write each message as JSON; it is encoded with that schema.\n" +
 		"It succeeds only when every message is acknowledged. Otherwise it stops, and says which lines were not."
 	cmd.Example = "  geminga produce greetings hello\n" +
 		"  geminga produce orders --key 17 --property source=shop '{\"id\":17}'\n" +
@@ -52,14 +52,15 @@ func Produce(s *session.Session) *cobra.Command {
 	f.StringVarP(&p.keySeparator, "key-separator", "K", "", "each message begins with its key and this `TEXT`; \\t is a tab")
 	f.StringArrayVarP(&p.properties, "property", "p", nil, "a property of all messages, as `NAME=VALUE`; can be repeated")
 	f.BoolVarP(&p.tombstone, "tombstone", "Z", false,
-		"send no value in place of an empty one, which deletes the key on a compacted topic")
+		"send a null value instead of an empty one, which deletes the key on a compacted topic")
 	f.Var(&p.partition, "partition", "send to the partition with this `NUMBER`, whatever the key")
 	p.encoding.AddFlag(cmd)
-	f.StringVar(&p.file, "file", "", "send all of this `FILE`, or with - all of standard input, as one message")
+	f.StringVar(&p.file, "file", "", "send this whole `FILE` (- for standard input) as one message")
 	f.BoolVar(&p.raw, "raw", false,
 		"send bytes as they are: use no schema, and keep empty lines, carriage returns and byte order marks")
-	f.Var(session.Duration(&p.delay), "delay", "shared subscriptions get the messages after this `DURATION`")
-	f.Uint16Var(&p.batch, "batch", 0, "the most `MESSAGES` in a batch (default 500 for lines without keys of their own, else 1)")
+	f.Var(session.Duration(&p.delay), "delay", "delay the delivery to shared subscriptions by this `DURATION`")
+	f.Uint16Var(&p.batch, "batch", 0,
+		"the maximum number of `MESSAGES` in a batch (default 500 for lines without keys of their own, else 1)")
 	f.Var(session.Choice(&p.compression, "none", "lz4", "zlib", "zstd", "snappy"), "compression",
 		"the `CODEC`: none, lz4, zlib, zstd or snappy")
 	session.CompleteWith(cmd, "compression", "none", "lz4", "zlib", "zstd", "snappy")

@@ -54,17 +54,17 @@ func Tail(s *session.Session) *cobra.Command {
 	cmd.Aliases = []string{"peek"}
 	cmd.Long = "Prints messages, decoded by the topic's schema. It acknowledges nothing, and creates no " +
 		"subscription and no topic.\n" +
-		"The stored messages of all partitions come in the order of their publish times,\n" +
-		"and with --offset, unless it follows, one partition after the other."
+		"The stored messages of all partitions are printed in the order of their publish times.\n" +
+		"With --offset and without --follow, they are printed one partition after the other."
 	cmd.Example = "  geminga tail orders\n  geminga tail orders --since 15m --follow\n" +
 		"  geminga tail orders --since earliest -o json\n" +
 		"  geminga tail orders --partition 2 --offset 1500 --count 1"
 	f := cmd.Flags()
 	f.Uint32VarP(&t.last, "last", "l", 10, "begin with the last `NUMBER` messages")
 	f.StringVar(&t.since, "since", "", "begin at a `TIME`: earliest, how long ago, or a date and time")
-	f.BoolVarP(&t.follow, "follow", "f", false, "go on with new messages until Ctrl-C")
+	f.BoolVarP(&t.follow, "follow", "f", false, "keep printing new messages until Ctrl-C")
 	f.Uint64VarP(&t.count, "count", "c", 0, "stop after this `NUMBER` of messages")
-	f.Var(&t.offset, "offset", "begin at this one of Kafka's offsets, a `NUMBER`, in each partition")
+	f.Var(&t.offset, "offset", "start at this Kafka offset (a `NUMBER`) in each partition")
 	f.Var(&t.partition, "partition", "read only the partition with this `NUMBER`")
 	session.CompleteWith(cmd, "since", "earliest")
 	cmd.PreRunE = func(*cobra.Command, []string) (err error) {
@@ -72,7 +72,7 @@ func Tail(s *session.Session) *cobra.Command {
 		case t.since != "" && f.Changed("last"):
 			err = errors.New("give --last or --since, not both")
 		case t.offset.given && (t.since != "" || f.Changed("last")):
-			err = errors.New("--offset does not go with --last or --since")
+			err = errors.New("--offset cannot be combined with --last or --since")
 		case f.Changed("count") && t.count == 0:
 			err = errors.New("--count must be more than 0")
 		case t.since == "earliest":
@@ -199,7 +199,7 @@ func (t *tailing) goBack(ctx context.Context) (found int64, _ error) {
 	if t.last == 0 {
 		return 0, nil
 	}
-	const otherwise = "--since and --last 0 do without it."
+	const otherwise = "Use --since or --last 0 instead."
 	admin, err := t.Admin()
 	if err != nil {
 		return 0, session.HintOn(session.Usage, err, "Add --url. "+otherwise)

@@ -32,37 +32,38 @@ type move struct {
 // Command returns migrate with its commands.
 func Command(s *session.Session) *cobra.Command {
 	m := &move{Session: s, pause: 2 * time.Second, patience: 2 * time.Minute}
-	plan := m.command("plan", "Say what would be copied, and what Geminga lacks; changes nothing", m.plan)
+	plan := m.command("plan", "Show what would be copied, and which features Geminga lacks; changes nothing", m.plan)
 	plan.Long = "Reads both clusters, and says what would be copied, and what is in use on the old one that Geminga lacks.\n" +
 		"It ends with code 6 if the move cannot begin."
 	copyAll := m.command("copy", "Copy everything, and wait until the backlog has arrived", m.copy)
 	copyAll.Flags().BoolVar(&m.follow, "follow", false,
-		"go on copying what appears, and the positions of subscriptions, until the move ends")
+		"keep copying new topics, messages and subscription positions until the migration ends")
 	copyAll.Flags().BoolVar(&m.noWait, "no-wait", false, "end once the clusters are linked")
 	copyAll.MarkFlagsMutuallyExclusive("follow", "no-wait")
 	for _, cmd := range []*cobra.Command{plan, copyAll} {
 		cmd.Flags().StringVar(&m.toGeminga, "link-to-geminga", "", "how Pulsar's brokers reach Geminga: a `CLUSTER` as for --from")
 		cmd.Flags().StringVar(&m.toPulsar, "link-to-pulsar", "", "how Geminga's brokers reach Pulsar: a `CLUSTER` as for --from")
 	}
-	status := m.command("status", "Show what is under way, and whether clients can switch", m.status)
+	status := m.command("status", "Show the progress, and whether clients can switch", m.status)
 	status.Flags().Var(session.Choice(&m.waitFor, "consumers", "producers", "finish"), "wait-for",
 		"wait until a `STEP` is safe: consumers, producers or finish")
 	session.CompleteWith(status, "wait-for", "consumers", "producers", "finish")
 	verify := m.command("verify", "Read both sides, and name each message that consumers on Geminga would not get", m.verify)
 	verify.Long = "Reads every topic on both sides, and compares the messages and the positions of the subscriptions.\n" +
-		"From Pulsar, it goes on after an interruption. It ends with code 6 unless Geminga has everything."
+		"A verification from Pulsar resumes after an interruption. It ends with code 6 unless Geminga has everything."
 	finish := m.command("finish", "Verify, and end the move once all clients are on Geminga", m.finish)
-	cancel := m.command("cancel", "End the move while all clients are on the old cluster", m.cancel)
+	cancel := m.command("cancel", "Cancel the migration while all clients are still on the old cluster", m.cancel)
 	switchTopics := &cobra.Command{
 		Use: "switch [TOPIC...]", Short: "From Kafka: copy the last records, and let the topics take producers",
 		Args: cobra.ArbitraryArgs, ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	s.Destructive(switchTopics).Flags().BoolVar(&m.force, "force", false, "also while groups have members on Kafka")
+	s.Destructive(switchTopics).Flags().BoolVar(&m.force, "force", false, "do it even if groups still have members on Kafka")
 	for _, cmd := range []*cobra.Command{finish, cancel} {
-		s.Destructive(cmd).Flags().BoolVar(&m.force, "force", false, "also while clients are connected, or messages are under way")
+		s.Destructive(cmd).Flags().BoolVar(&m.force, "force", false,
+			"do it even if clients are connected, or messages are still in transit")
 	}
 	for _, cmd := range []*cobra.Command{copyAll, status, switchTopics, finish} {
-		cmd.Flags().BoolVar(&m.acceptGaps, "accept-gaps", false, "count the move as safe although Geminga may lack messages")
+		cmd.Flags().BoolVar(&m.acceptGaps, "accept-gaps", false, "treat the migration as safe even though Geminga may lack messages")
 	}
 	k := &kafkaMove{move: m}
 	for cmd, run := range map[*cobra.Command]func(context.Context) error{
@@ -82,7 +83,8 @@ func Command(s *session.Session) *cobra.Command {
 	f.StringVar(&m.from, "from", "",
 		"the `CLUSTER` to leave: Pulsar's admin URL, client.conf or context; kafka://HOST:PORT or a client.properties")
 	k.addFlags(f)
-	f.Var(session.Duration(&m.pause), "pause", "the `DURATION` between two looks, and that a change takes to reach all brokers")
+	f.Var(session.Duration(&m.pause), "pause",
+		"the `DURATION` between two polls, which is also the time allowed for a change to reach all brokers")
 	f.Var(session.Duration(&m.patience), "patience", "stop waiting after this `DURATION` without progress")
 	return group
 }
@@ -150,7 +152,7 @@ func explain(err error) error {
 	}
 	err = session.HintOn(session.Denied, err,
 		"A move needs a superuser on both sides. --from takes a context or a client.conf with Pulsar's credentials.")
-	return session.HintOn(session.Unreachable, err, "Check the address, and run the command again: it goes on where it has stopped.")
+	return session.HintOn(session.Unreachable, err, "Check the address, and run the command again; it continues where it stopped.")
 }
 
 // busy shows on a terminal what the job does.

@@ -46,7 +46,7 @@ type kafkaMove struct {
 func (m *kafkaMove) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&m.to, "to", "", "from Kafka: Geminga's Kafka listener, a `CLUSTER` as for --from")
 	f.StringVar(&m.fromRegistry, "from-registry", "", "from Kafka: the `URL` of its schema registry, as in schema.registry.url")
-	f.StringVar(&m.toRegistry, "to-registry", "", "from Kafka: the `URL` of Geminga's")
+	f.StringVar(&m.toRegistry, "to-registry", "", "from Kafka: the `URL` of Geminga's schema registry")
 	f.StringSliceVar(&m.exclude, "exclude", nil, "from Kafka: leave out the topics that match a `PATTERN`, such as 'tmp-*'")
 	f.StringSliceVar(&m.skip, "skip", nil, "from Kafka: leave out a `PART`: acls, quotas or schemas")
 	f.IntVar(&m.streams, "streams", 4, "from Kafka: copy and compare over `N` sets of connections")
@@ -247,7 +247,7 @@ func (m *kafkaMove) switchTopics(ctx context.Context) error {
 	})
 }
 
-const endWarning = "Retention and compaction then apply on Geminga, and this copy cannot be taken up again."
+const endWarning = "Retention and compaction then apply on Geminga, and the copy cannot be resumed."
 
 func (m *kafkaMove) finish(ctx context.Context) error {
 	if m.force {

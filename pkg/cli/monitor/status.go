@@ -19,10 +19,10 @@ func Cluster(s *session.Session) *cobra.Command {
 	status := s.AdminCommand("status", "Show traffic, brokers and bookies, and what is wrong with them", showStatus)
 	status.Long = "Shows the cluster, and ends with code 7 if a broker, a bookie, a group of bookies or an object store\n" +
 		"needs an operator. Warnings and stuck subscriptions are shown, and do not change the code.\nOnly a superuser sees brokers and bookies."
-	forget := s.AdminCommand("forget BROKER", "Stop missing a broker that is gone for good", forgetBroker)
-	forget.Long = "A broker that ends without being told to stop is missing until it is back. This takes it off the list.\n" +
+	forget := s.AdminCommand("forget BROKER", "Remove a broker that is gone for good from the list of missing brokers", forgetBroker)
+	forget.Long = "A broker that has crashed or was killed is reported as missing until it is back. This command ends that report.\n" +
 		"Nothing else is deleted, and the broker may still come back. For a bookie, use bookied decommission."
-	return session.Group("cluster", "See whether the cluster works", status, forget)
+	return session.Group("cluster", "Show whether the cluster is healthy", status, forget)
 }
 
 func forgetBroker(ctx context.Context, c session.Call) error {
@@ -55,7 +55,7 @@ func showStatus(ctx context.Context, c session.Call) error {
 	}
 	if err == nil && len(st.Problems) > 0 {
 		return session.Fail(session.Unhealthy, fmt.Errorf("the cluster has %s", units.Plural(len(st.Problems), "problem")),
-			"The logs of the daemons that are named say more, and docs/operating/troubleshooting.md explains them.")
+			"See the logs of those daemons, and docs/operating/troubleshooting.md.")
 	}
 	return err
 }

@@ -41,7 +41,7 @@ func Top(s *session.Session) *cobra.Command {
 	t := &top{order: "in", interval: 2 * time.Second}
 	cmd := s.AdminCommand("top", "Watch the brokers, the busiest topics and the stuck subscriptions", t.run)
 	cmd.Long = "Fills the terminal until q or Ctrl-C. The keys i, o, b, s and n sort by in, out, backlog, stored and name.\n" +
-		"Into a pipe, or as JSON, it prints once, or as often as --count says."
+		"If the output is a pipe or JSON, it prints one update, or as many as --count says."
 	session.AddTopicOrder(cmd, &t.order)
 	cmd.Flags().Var(session.Duration(&t.interval), "interval", "the `DURATION` between two updates")
 	cmd.Flags().Uint32VarP(&t.count, "count", "c", 0, "print this `NUMBER` of updates, one below the other")

@@ -19,7 +19,7 @@ func Command(s *session.Session) *cobra.Command {
 		"List the policies in force, and the level that each comes from", listPolicies)
 	list.Aliases = []string{"get"}
 	set := s.AdminCommand("set TOPIC|NAMESPACE POLICY VALUE...", "Set a policy of a namespace or topic", setPolicy)
-	set.Long = "Sets a policy. Parts that are left out keep the values in force, and the first part needs no name.\n" +
+	set.Long = "Sets a policy. Parts that you leave out keep their current values. The name of the first part is optional.\n" +
 		"A DURATION is written as 90s, 1h30m or 7d, and a SIZE as 100MB or 1.5GiB. Both are rounded up to the broker's unit.\n" +
 		"It asks first if the change can delete messages.\n"
 	for _, p := range all() {
@@ -27,7 +27,8 @@ func Command(s *session.Session) *cobra.Command {
 	}
 	set.Example = "  geminga policies set acme/shop retention time=7d size=10GiB\n  geminga policies set " +
 		"acme/shop/orders message-ttl 1h"
-	unset := s.AdminCommand("unset TOPIC|NAMESPACE POLICY", "Remove a policy, so that the level above counts again", unsetPolicy)
+	unset := s.AdminCommand("unset TOPIC|NAMESPACE POLICY",
+		"Remove a policy, so that the namespace's or the broker's value applies again", unsetPolicy)
 	for _, cmd := range []*cobra.Command{list, set, unset} {
 		scopes := cmd.ValidArgsFunction
 		cmd.ValidArgsFunction = func(_ *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {

@@ -54,7 +54,7 @@ func count(name, field string) part {
 			}
 			n, err := strconv.ParseInt(text, 10, 64)
 			if err != nil || n < 0 {
-				return nil, fmt.Errorf("%q is no whole number", text)
+				return nil, fmt.Errorf("%q is not a whole number", text)
 			}
 			return n, nil
 		},
@@ -148,7 +148,7 @@ func choice(name, field string, pairs ...string) part {
 		if i := slices.IndexFunc(pairs, func(word string) bool { return strings.EqualFold(word, text) }); i >= 0 {
 			return pairs[i|1], nil
 		}
-		return nil, fmt.Errorf("%q is none of %s", text, strings.Join(p.words, ", "))
+		return nil, fmt.Errorf("%q is not one of %s", text, strings.Join(p.words, ", "))
 	}
 	p.print = func(v any) string {
 		text, _ := v.(string)

@@ -51,7 +51,7 @@ func storagePolicies() []policy {
 			bounds:   func(v value) []float64 { return []float64{bound(v, limit.field, v["policy"] == evict)} }}
 	}
 	return []policy{
-		{name: "retention", route: "retention", doc: "how long and how much is kept that no subscription needs",
+		{name: "retention", route: "retention", doc: "how long acknowledged messages are kept, and up to what size",
 			parts: []part{
 				duration("time", minutes, time.Minute).or("unlimited", -1).withZero(), size("size", mb, 1<<20).or("unlimited", -1).withZero(),
 			},
@@ -75,9 +75,9 @@ func storagePolicies() []policy {
 		{name: "message-ttl", route: "messageTTL", doc: "the age at which a message is acknowledged for all subscriptions",
 			parts: []part{duration("", "", time.Second).or("off", 0)},
 			loses: "Older messages are acknowledged for all subscriptions, whose consumers never get them.", bounds: onlyBound},
-		quota("backlog-size", "backlogQuota", "the largest backlog, and what happens beyond",
+		quota("backlog-size", "backlogQuota", "the maximum size of a backlog, and what happens when it is exceeded",
 			size("limit", "limitSize", 1).or("unlimited", -1)),
-		quota("backlog-age", "backlogQuotaByAge", "the oldest backlog, and what happens beyond",
+		quota("backlog-age", "backlogQuotaByAge", "the maximum age of a backlog, and what happens when it is exceeded",
 			duration("limit", "limitTime", time.Second).or("unlimited", -1)),
 		{name: "subscription-expiration", route: "subscriptionExpirationTime", doc: "when an unused subscription is deleted",
 			parts: []part{duration("", "", time.Minute).or("off", 0)},
@@ -92,7 +92,7 @@ func storagePolicies() []policy {
 func offload() policy {
 	orNever := func(p part) part { return p.or("never", -1).withZero().optional() }
 	return policy{name: "offload", route: "offloadPolicies", defaults: `{}`,
-		doc: "beyond which size or age ledgers go to an object store, and how long the bookies keep them after that",
+		doc: "at which size or age ledgers are offloaded to an object store, and how long the bookies keep them after that",
 		parts: []part{
 			orNever(size("size", "managedLedgerOffloadThresholdInBytes", 1)),
 			orNever(duration("age", "managedLedgerOffloadThresholdInSeconds", time.Second)),
@@ -137,21 +137,22 @@ func limitPolicies() []policy {
 				count("messages", "publishThrottlingRateInMsg").or("unlimited", -1),
 				size("bytes", "publishThrottlingRateInByte", 1).or("unlimited", -1),
 			}},
-		dispatch("dispatch-rate", "dispatchRate", "messages and bytes out of each topic or partition"),
-		dispatch("subscription-dispatch-rate", "subscriptionDispatchRate", "messages and bytes to each subscription"),
-		dispatch("replicator-dispatch-rate", "replicatorDispatchRate", "messages and bytes to each other cluster"),
+		dispatch("dispatch-rate", "dispatchRate", "messages and bytes a second out of each topic or partition"),
+		dispatch("subscription-dispatch-rate", "subscriptionDispatchRate", "messages and bytes a second to each subscription"),
+		dispatch("replicator-dispatch-rate", "replicatorDispatchRate", "messages and bytes a second to each other cluster"),
 		{name: "subscribe-rate", route: "subscribeRate", doc: "how often one consumer may subscribe",
 			defaults: `{"ratePeriodInSecond":30}`,
 			parts: []part{
 				count("times", "subscribeThrottlingRatePerConsumer").or("unlimited", -1), duration("per", "ratePeriodInSecond", time.Second),
 			}},
-		most("max-topics", "maxTopicsPerNamespace", "most persistent topics of a namespace, each partition counted"),
-		most("max-producers", "maxProducersPerTopic", "most producers of a topic"),
-		most("max-consumers", "maxConsumersPerTopic", "most consumers of a topic"),
-		most("max-consumers-per-subscription", "maxConsumersPerSubscription", "most consumers of a subscription"),
-		most("max-subscriptions", "maxSubscriptionsPerTopic", "most subscriptions of a topic"),
-		most("max-unacked-per-consumer", "maxUnackedMessagesPerConsumer", "most unacknowledged messages of a consumer"),
-		most("max-unacked-per-subscription", "maxUnackedMessagesPerSubscription", "most unacknowledged messages of a subscription"),
+		most("max-topics", "maxTopicsPerNamespace", "the maximum number of persistent topics in a namespace, counting each partition"),
+		most("max-producers", "maxProducersPerTopic", "the maximum number of producers on a topic"),
+		most("max-consumers", "maxConsumersPerTopic", "the maximum number of consumers on a topic"),
+		most("max-consumers-per-subscription", "maxConsumersPerSubscription", "the maximum number of consumers on a subscription"),
+		most("max-subscriptions", "maxSubscriptionsPerTopic", "the maximum number of subscriptions on a topic"),
+		most("max-unacked-per-consumer", "maxUnackedMessagesPerConsumer", "the maximum number of unacknowledged messages per consumer"),
+		most("max-unacked-per-subscription", "maxUnackedMessagesPerSubscription",
+			"the maximum number of unacknowledged messages per subscription"),
 		{
 			name: "max-message-size", route: "maxMessageSize", doc: "the largest message or batch of a topic",
 			parts: []part{size("", "", 1).or("off", 0)},
@@ -173,7 +174,7 @@ func clientPolicies() []policy {
 			doc:   "the time between two snapshots of sequence ids",
 			parts: []part{duration("", "", time.Second).or("off", 0)}},
 		{name: "delayed-delivery", route: "delayedDelivery",
-			doc: "whether messages wait for their time, how exactly, and how long at most", defaults: `{"active":true}`,
+			doc: "whether delayed delivery is on, its precision, and the longest delay", defaults: `{"active":true}`,
 			parts: []part{
 				toggle("active", "active"), duration("tick", "tickTime", time.Millisecond),
 				duration("max", "maxDeliveryDelayInMillis", time.Millisecond).or("unlimited", 0),

@@ -34,7 +34,7 @@ func TestChanges(t *testing.T) {
 			`{"topicType":"non-partitioned"}`, false,
 		},
 		{"max-producers 10,000", `null`, `10000`, false},
-		{"max-producers 1,5", `null`, `no whole number`, false},
+		{"max-producers 1,5", `null`, `not a whole number`, false},
 		{"retention 1d 1GB", week, `a second value`, false},
 		{"retention age=1d", week, `no part "age"`, false},
 	} {

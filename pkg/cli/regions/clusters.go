@@ -19,7 +19,7 @@ func Clusters(s *session.Session) *cobra.Command {
 	group := session.Group("clusters", "Register the other clusters that messages may be replicated to",
 		s.AdminCommand("list", "List the clusters and their addresses, without credentials", listClusters),
 		setCluster(s),
-		s.AdminCommand("delete CLUSTER", "Forget a cluster that nothing is replicated to",
+		s.AdminCommand("delete CLUSTER", "Delete the record of a cluster that nothing is replicated to",
 			func(ctx context.Context, c session.Call) error {
 				err := c.Admin.DeleteCluster(ctx, c.Args[0])
 				if adminclient.StatusOf(err) == http.StatusPreconditionFailed {
@@ -104,10 +104,11 @@ func setCluster(s *session.Session) *cobra.Command {
 	cmd.Flags().StringVar(&f.brokers, "brokers", "", "the `URL` of its brokers: pulsar://host:port,host:port or pulsar+ssl://…")
 	cmd.Flags().StringVar(&f.web, "admin", "", "the `URL` of its admin API, by which topics and partitions are created there")
 	cmd.Flags().StringVar(&f.listener, "brokers-listener", "",
-		"the `NAME` of the listener whose addresses its lookups are to answer")
+		"the `NAME` of the listener whose addresses the replicators use there")
 	cmd.Flags().StringVar(&f.trust, "brokers-ca",
-		"", "`PATH`, on this cluster's brokers, of a PEM file with the CAs of its certificates")
-	cmd.Flags().StringVar(&f.tokenFile, "brokers-token-file", "", "a `FILE` here with the token that the replicators show there")
+		"", "`PATH` of a PEM file on this cluster's brokers, with the CAs that have signed the other cluster's certificates")
+	cmd.Flags().StringVar(&f.tokenFile, "brokers-token-file", "",
+		"a local `FILE` with the token that the replicators present to the other cluster")
 	return cmd
 }
 

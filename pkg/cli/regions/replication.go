@@ -18,14 +18,14 @@ import (
 // Replication returns the commands that start, stop and watch it.
 func Replication(s *session.Session) *cobra.Command {
 	status := s.AdminCommand("status [NAMESPACE]",
-		"Show the traffic with other clusters, and why a backlog for one waits", showStatus)
+		"Show the traffic with other clusters, and why a replication backlog is stuck", showStatus)
 	status.Long = "Shows each other cluster and the topics that have a backlog for it. Ends with code 7 if one of them is stuck."
-	return session.Group("replication", "Replicate namespaces and topics to other clusters, and see how that goes", status,
-		s.AdminCommand("show NAMESPACE|TOPIC", "Name the clusters that have its messages", showClusters),
+	return session.Group("replication", "Replicate namespaces and topics to other clusters, and show their status", status,
+		s.AdminCommand("show NAMESPACE|TOPIC", "Show the clusters that a namespace or topic is replicated to", showClusters),
 		s.AdminCommand("add NAMESPACE|TOPIC CLUSTER...",
-			"Send its new messages to these clusters too; each of them decides what it sends back", addClusters),
+			"Replicate new messages to these clusters too (in this direction only)", addClusters),
 		s.Destructive(s.AdminCommand("remove NAMESPACE|TOPIC CLUSTER...",
-			"Send no more to these clusters, and drop the backlogs for them", removeClusters)))
+			"Stop replicating to these clusters, and drop the backlogs for them", removeClusters)))
 }
 
 // shownReplicators are enough to see a pattern; --output json has all.
@@ -81,7 +81,7 @@ func printStatus(c session.Call, r *adminclient.Replication) {
 		c.Out.Table(slices.Concat([]string{"TOPIC", "CLUSTER"}, figures, []string{"WHY"}), topics)
 	}
 	if len(topics) == shownReplicators && r.Total > shownReplicators {
-		c.Out.Line("These are the worst. --output json has all.")
+		c.Out.Line("Only the worst are shown. --output json lists all.")
 	}
 }
 

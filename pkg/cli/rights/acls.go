@@ -26,31 +26,32 @@ const (
 // ACLs returns the commands for ACLs.
 func ACLs(s *session.Session) *cobra.Command {
 	f := &selection{}
-	list := s.AdminCommand("list [ROLE]", "List the ACLs; or those that apply to a role or a resource",
+	list := s.AdminCommand("list [ROLE]", "List all ACLs, or those that apply to a role or a resource",
 		f.inNamespace(f.list))
 	allow := s.AdminCommand("allow ROLE OPERATION...", "Allow a role operations on resources",
 		f.inNamespace(f.adder(acl.Allow)))
-	allow.Long = "Adds an ACL for each resource and each operation that it has. The role or name * stands for all.\n" + operationsHelp +
-		"\nOnce an ACL allows a group or a transactional id by its name or a prefix, each role needs an ACL to use that."
+	allow.Long = "Adds an ACL for each resource and each operation that applies to it. As a role or a name, * " +
+		"means all.\n" + operationsHelp +
+		"\nOnce an ACL allows a group or a transactional id by its name or a prefix, every role needs an ACL to use that group or id."
 	allow.Example = "  geminga acls allow billing read --topic orders --group billing\n" +
 		"  geminga acls allow counts all --prefix --topic counts- --group counts --transactional-id counts-"
-	deny := s.AdminCommand("deny ROLE OPERATION...", "Deny a role operations, whatever allows them",
+	deny := s.AdminCommand("deny ROLE OPERATION...", "Deny a role operations, even if an ACL or a grant allows them",
 		f.inNamespace(f.adder(acl.Deny)))
 	deny.Long = "Adds ACLs that win over all others, and over grants. They do not apply to superusers.\n" + operationsHelp
-	remove := s.AdminCommand("delete ROLE [OPERATION...]", "Delete a role's ACLs; or those of exactly these resources",
+	remove := s.AdminCommand("delete ROLE [OPERATION...]", "Delete a role's ACLs, or only those for exactly these resources",
 		f.inNamespace(f.delete))
-	check := s.AdminCommand("check ROLE OPERATION", "Say whether a role may do something, and by which rule",
+	check := s.AdminCommand("check ROLE OPERATION", "Check whether a role may do something, and show the rule that decides",
 		f.inNamespace(f.check))
-	check.Long = "Asks the broker, which weighs grants too. It exits with 4 if the answer is no.\n" +
-		"Without --host, each ACL that denies some host applies, and none that allows only some."
+	check.Long = "Asks the broker, which also considers grants. It ends with code 4 if the answer is no.\n" +
+		"Without --host, ACLs that deny a particular host apply, and ACLs that allow only particular hosts do not."
 	check.Example = "  geminga acls check billing read --topic orders"
-	return session.Group("acls", "Allow and deny by Kafka's ACLs, for both protocols", f.addWithPrefix(list),
+	return session.Group("acls", "Manage Kafka ACLs, which apply to both protocols", f.addWithPrefix(list),
 		f.addWithPrefix(allow), f.addWithPrefix(deny), s.Destructive(f.addWithPrefix(remove)), f.addTo(check))
 }
 
 func show(c session.Call, list adminclient.ACLList) error {
 	if !list.InForce && len(list.ACLs) > 0 {
-		c.Warn("authorization is off, so ACLs count only once the brokers have authorizationEnabled=true")
+		c.Warn("authorization is off, so ACLs take effect only once the brokers have authorizationEnabled=true")
 	}
 	return c.Show(list.ACLs, func() {
 		var rows [][]string

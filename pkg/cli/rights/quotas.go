@@ -24,14 +24,14 @@ type quotaFlags struct {
 func Quotas(s *session.Session) *cobra.Command {
 	f := &quotaFlags{}
 	set := s.AdminCommand("set", "Set or remove the rates of a role, a client id, or both together", f.set)
-	set.Long = "Limits the bytes a second of Kafka's clients, on each broker. The name " + quota.Default + " stands for each role or\n" +
+	set.Long = "Limits the bytes a second of Kafka clients, on each broker. The name " + quota.Default + " stands for each role or\n" +
 		"client id without a quota of its own."
 	set.Example = "  geminga quotas set --role billing --consume 10MiB\n  geminga quotas set --client-id '<default>' --produce none"
 	set.Flags().StringVar(&f.User, "role", "", "the role, which Kafka calls the user")
 	set.Flags().StringVar(&f.ClientID, "client-id", "", "the client id")
 	set.Flags().StringVar(&f.produce, "produce", "", "bytes a second that it may send, or "+noRate)
 	set.Flags().StringVar(&f.consume, "consume", "", "bytes a second that it may read, or "+noRate)
-	return session.Group("quotas", "Limit the rates of Kafka's clients", s.AdminCommand("list", "List the quotas", listQuotas), set)
+	return session.Group("quotas", "Limit the rates of Kafka clients", s.AdminCommand("list", "List the quotas", listQuotas), set)
 }
 
 func listQuotas(ctx context.Context, c session.Call) error {

@@ -24,11 +24,12 @@ type selection struct {
 
 func (f *selection) addTo(cmd *cobra.Command) *cobra.Command {
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.topics, "topic", nil, "a topic of -n, or else as Kafka's clients name it; or tenant/namespace/topic")
+	flags.StringArrayVar(&f.topics, "topic", nil,
+		"a topic: tenant/namespace/topic, or a short name in the namespace of -n (default: that of Kafka clients)")
 	flags.StringArrayVar(&f.groups, "group", nil, "a Kafka group, and the subscriptions of that name")
 	flags.StringArrayVar(&f.transactionalIDs, "transactional-id", nil, "a transactional id")
 	flags.BoolVar(&f.cluster, "cluster", false, "the cluster")
-	flags.StringVar(&f.host, "host", "", "the client's IP address; in an ACL also a range of them")
+	flags.StringVar(&f.host, "host", "", "the client's IP address; an ACL may also have a range of addresses")
 	return cmd
 }
 

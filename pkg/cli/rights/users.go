@@ -16,10 +16,10 @@ const maxPasswordFile = 4 << 10
 // Users returns the commands for the users that are stored in the cluster.
 func Users(s *session.Session) *cobra.Command {
 	set := s.AdminCommand("set USER [FILE]", "Create a user, or give it a new password", setPassword)
-	set.Long = "Stores the password for SCRAM-SHA-256, SCRAM-SHA-512 and basic authentication. It is the one line of FILE, which is\n" +
-		"standard input for -. Without FILE, a random password is made and printed."
+	set.Long = "Stores the password for SCRAM-SHA-256, SCRAM-SHA-512 and basic authentication. The password is the only line of FILE\n" +
+		"(- for standard input). Without FILE, a random password is generated and printed."
 	set.Example = "  geminga users set billing >billing.password\n  geminga users set billing billing.password"
-	return session.Group("users", "Keep users with passwords in the cluster",
+	return session.Group("users", "Manage the users and passwords that are stored in the cluster",
 		s.AdminCommand("list", "List the users", listUsers), set,
 		s.Destructive(s.AdminCommand("delete USER", "Delete a user's password", deleteUser)))
 }

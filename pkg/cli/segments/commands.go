@@ -26,7 +26,7 @@ func Command(s *session.Session) *cobra.Command {
 		s.AdminCommand("subscribe TOPIC SUBSCRIPTION", "Create a subscription at the earliest message", onTopic(subscribe)),
 		s.Destructive(s.AdminCommand("seek TOPIC SUBSCRIPTION TIME", "Move a subscription to a time", onTopic(seek))),
 		forcible(s, "unsubscribe TOPIC SUBSCRIPTION", "Delete a subscription with its backlog", unsubscribe),
-		forcible(s, "migrate TOPIC", "Make a persistent topic scalable, for good", migrate),
+		forcible(s, "migrate TOPIC", "Convert a persistent topic to a scalable topic; this cannot be undone", migrate),
 		forcible(s, "delete TOPIC", "Delete a topic with its messages", remove))
 }
 
@@ -57,7 +57,7 @@ func forcible(s *session.Session, use, short string, run func(context.Context, c
 		c.force = force
 		return run(ctx, c)
 	}))
-	cmd.Flags().BoolVar(&force, "force", false, "also while clients are connected")
+	cmd.Flags().BoolVar(&force, "force", false, "do it even if clients are connected")
 	return s.Destructive(cmd)
 }
 
@@ -110,7 +110,7 @@ func createCommand(s *session.Session) *cobra.Command {
 		err := c.do(ctx, http.MethodPut, "?numInitialSegments="+strconv.Itoa(segments))
 		return c.done(err, "Created %s with %s.", c.topic.AsScalable(), units.Plural(segments, "segment"))
 	}))
-	cmd.Flags().IntVar(&segments, "segments", 1, "how many it begins with")
+	cmd.Flags().IntVar(&segments, "segments", 1, "the initial number of segments")
 	return cmd
 }
 

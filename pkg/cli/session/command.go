@@ -84,7 +84,7 @@ func checkArgs(wanted, args []string) error {
 	case n < len(wanted) && wanted[n][0] != '[':
 		return errors.New(placeholderAt(wanted, n) + " is missing")
 	case n > 0 && placeholderAt(wanted, n-1) == "":
-		return fmt.Errorf("the argument %q is one too many", args[len(wanted)])
+		return fmt.Errorf("unexpected argument %q", args[len(wanted)])
 	}
 	for i, arg := range args {
 		// An unset variable of a script must not shorten a path, which would then name the parent.
@@ -141,7 +141,7 @@ func (c choiceValue) String() string { return *c.value }
 
 func (c choiceValue) Set(text string) error {
 	if text = strings.ReplaceAll(strings.ToLower(text), "_", "-"); !slices.Contains(c.choices, text) {
-		return errors.New("it is one of " + strings.Join(c.choices, ", "))
+		return errors.New("it must be one of " + strings.Join(c.choices, ", "))
 	}
 	*c.value = text
 	return nil

@@ -170,7 +170,7 @@ func (s *Session) hintOfCode(err error, code Code) string {
 	case code == Unreachable && s.target.Source == "default":
 		return "Start a broker with make run or brokerd standalone, or name one with --url or geminga contexts add."
 	case code == Unreachable:
-		return "Check that the broker runs, and its address: geminga contexts show tells where that comes from."
+		return "Check that the broker runs, and its address: geminga contexts show says where the address comes from."
 	}
 	return ""
 }
@@ -201,8 +201,8 @@ func answerHint(err error) string {
 	case errors.Is(err, adminclient.ErrDowngrade):
 		return "Your credentials were not sent there. Give every broker a webServicePortTls."
 	case errors.Is(err, adminclient.ErrBadAnswer), adminclient.IsNotFound(err) && lacksRoute(err):
-		return "Check that --url names a broker's web service. This command may also need a Geminga of this version, in place of an " +
-			"older one or a Pulsar."
+		return "Check that --url names a broker's web service. It may also be an older Geminga, or a Pulsar, " +
+			"that does not support this command."
 	}
 	return ""
 }

@@ -19,12 +19,12 @@ type Flags struct {
 }
 
 func (v *Flags) add(f *pflag.FlagSet) {
-	f.StringVar(&v.Context, "context", "", "use the context of this `NAME`")
-	f.StringVar(&v.ClientConf, "client-conf", "", "take addresses and credentials from this `FILE`, a client.conf of Pulsar's")
+	f.StringVar(&v.Context, "context", "", "use the context with this `NAME`")
+	f.StringVar(&v.ClientConf, "client-conf", "", "take addresses and credentials from this `FILE`, a Pulsar client.conf")
 	f.StringVar(&v.Given.URL, "url", "", "`URL` of a broker's admin REST (default "+contexts.DefaultURL+")")
 	f.StringVar(&v.Given.ServiceURL, "service-url", "", "`URL` of the binary protocol; by default the broker is asked for it")
 	f.StringVar(&v.TokenFile, "token-file", "", "authenticate with the token in this `FILE`")
-	f.StringVar(&v.Given.CAFile, "ca-file", "", "trust the certificates in this `FILE` in place of the system's")
+	f.StringVar(&v.Given.CAFile, "ca-file", "", "trust the certificates in this `FILE` instead of the system's")
 	f.StringVar(&v.Given.CertFile, "cert-file", "", "present the client certificate in this `FILE`")
 	f.StringVar(&v.Given.KeyFile, "key-file", "", "`FILE` with the key of that certificate")
 	f.StringVarP(&v.Given.Namespace, "namespace", "n", "", "`NAMESPACE` of topics with short names (default public/default)")
@@ -139,7 +139,7 @@ func (s *Session) Admin() (*adminclient.Client, error) {
 		return nil, err
 	}
 	if t.OnlyServiceURL {
-		return nil, Fail(Usage, errors.New("this command needs the admin REST, which --service-url does not name"), "Add --url.")
+		return nil, Fail(Usage, errors.New("this command needs an admin URL, and --service-url is not one"), "Add --url.")
 	}
 	o := adminclient.Options{Timeout: s.Timeout, UserAgent: "geminga/" + s.Version, Warn: func(text string) { s.Warn(text) }}
 	o.URLs, _ = t.AdminURLs() // Target has checked them

@@ -61,7 +61,7 @@ func ParseSize(text string) (int64, error) {
 			}
 		}
 	}
-	return 0, fmt.Errorf("%.40q is no size: write it as 512, 100MB or 1.5GiB", text)
+	return 0, fmt.Errorf("%.40q is not a size: write it as 512, 100MB or 1.5GiB", text)
 }
 
 // Size prints bytes in the largest unit that divides them.
@@ -86,7 +86,7 @@ func RoughSize(n int64) string {
 
 // ParseDuration reads 90s, 1h30m, 7d, 2w or "3 days". Only 0 needs no unit.
 func ParseDuration(text string) (time.Duration, error) {
-	bad := fmt.Errorf("%.40q is no duration: write it as 30s, 15m, 1h30m or 7d", text)
+	bad := fmt.Errorf("%.40q is not a duration: write it as 30s, 15m, 1h30m or 7d", text)
 	rest, next := strings.TrimSpace(text), regexp.MustCompile("^"+amount)
 	if rest == "0" {
 		return 0, nil
@@ -149,7 +149,7 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 		}
 	}
 	return time.Time{},
-		fmt.Errorf("%.40q is no time: write how long ago, as 15m or 2d, or a date, as 2026-01-31 or 2026-01-31T14:00:00Z", text)
+		fmt.Errorf("%.40q is not a time: give an age such as 15m or 2d, or a date such as 2026-01-31 or 2026-01-31T14:00:00Z", text)
 }
 
 // Count prints 1,234,567.
