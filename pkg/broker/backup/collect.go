@@ -40,7 +40,7 @@ type collection struct {
 	request Request
 	taken   history
 	seen    map[string]bool // the ids of the backups that stay
-	damaged []BackupIn
+	damaged []Ref
 }
 
 // collect deletes what a request names, and what nothing needs in any store. It notes how that went.
@@ -283,7 +283,7 @@ func (c *collector) markBackups(ctx context.Context) error {
 // unreadable ends the collection, because nothing else says which objects that backup needs.
 func (c *collector) unreadable(b *manifest.Summary, err error) error {
 	if archive.IsDamage(err) {
-		c.damaged = append(c.damaged, BackupIn{c.place.Name, b.ID})
+		c.damaged = append(c.damaged, Ref{c.place.Name, b.ID})
 	}
 	return fmt.Errorf("backup %s: %w", b.ID, err)
 }

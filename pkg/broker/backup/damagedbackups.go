@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// BackupIn names a backup in a store.
-type BackupIn struct {
+// Ref names a backup in a store.
+type Ref struct {
 	Store string `json:"store"`
 	ID    string `json:"id"`
 }
@@ -15,7 +15,7 @@ type BackupIn struct {
 // maxDamagedBackups bounds the Status when a whole store is damaged. A check finds the others once some are deleted.
 const maxDamagedBackups = 20
 
-func (st *Status) noteDamaged(found ...BackupIn) {
+func (st *Status) noteDamaged(found ...Ref) {
 	for _, b := range found {
 		if len(st.DamagedBackups) < maxDamagedBackups && !slices.Contains(st.DamagedBackups, b) {
 			st.DamagedBackups = append(st.DamagedBackups, b)
@@ -35,7 +35,7 @@ func (st *Status) noteInventory(inv *inventory) {
 func (s *Service) forgetDeleted(ctx context.Context, store string, ids []string) error {
 	return s.editStatus(ctx, func(st *Status) {
 		before := len(st.DamagedBackups)
-		st.DamagedBackups = slices.DeleteFunc(st.DamagedBackups, func(b BackupIn) bool { return b.Store == store && slices.Contains(ids, b.ID) })
+		st.DamagedBackups = slices.DeleteFunc(st.DamagedBackups, func(b Ref) bool { return b.Store == store && slices.Contains(ids, b.ID) })
 		if len(st.DamagedBackups) < before {
 			st.Checked, st.CheckError = time.Time{}, ""
 		}

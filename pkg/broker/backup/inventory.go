@@ -101,7 +101,7 @@ type inventory struct {
 	// unread says which backups are missing from it.
 	unread error
 	// damaged are those of them whose manifests are damaged or missing.
-	damaged []BackupIn
+	damaged []Ref
 	// partial says that it lacks the older backups.
 	partial bool
 }
@@ -171,7 +171,7 @@ func (s *Service) addBackups(ctx context.Context, inv *inventory, store string, 
 		case !isPruned(ctx, p, b):
 			errs = append(errs, fmt.Errorf("backup %s: %w", b.ID, err))
 			if archive.IsDamage(err) {
-				inv.damaged = append(inv.damaged, BackupIn{p.Name, b.ID})
+				inv.damaged = append(inv.damaged, Ref{p.Name, b.ID})
 			}
 		}
 	}

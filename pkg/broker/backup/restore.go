@@ -147,7 +147,7 @@ func (s *Service) afterRestore(ctx context.Context, b *opened, restored []ledger
 	if err != nil {
 		return notes
 	}
-	named := append(adoptions.Adopted, b.place.Cluster)
+	named := append([]string{b.place.Cluster}, adoptions.Adopted...)
 	if source := b.summary.Cluster; !slices.Contains(named, source) {
 		named = append(named, source)
 		notes = append(notes, "If the cluster that took this backup is gone for good, run: geminga stores adopt "+source)

@@ -77,7 +77,7 @@ type Status struct {
 	Checked    time.Time `json:"checked,omitzero"`
 	CheckError string    `json:"checkError,omitempty"`
 	// DamagedBackups are those whose manifests cannot be read.
-	DamagedBackups []BackupIn `json:"damagedBackups,omitempty"`
+	DamagedBackups []Ref `json:"damagedBackups,omitempty"`
 	// Duplicated is when the ledgers that have their only copy in the store of the backups were last copied to another.
 	Duplicated     time.Time `json:"duplicated,omitzero"`
 	DuplicateError string    `json:"duplicateError,omitempty"`
@@ -323,7 +323,7 @@ func (s *Service) List(ctx context.Context, storeName string) (*Listing, error) 
 	jobs.All(len(folder.Backups), func(i int) {
 		if err := manifest.ReadSummary(ctx, store, &folder.Backups[i]); err != nil {
 			folder.Backups[i].Warnings = []string{err.Error()}
-		} else if slices.Contains(s.KnownStatus().DamagedBackups, BackupIn{store.Name, folder.Backups[i].ID}) {
+		} else if slices.Contains(s.KnownStatus().DamagedBackups, Ref{store.Name, folder.Backups[i].ID}) {
 			folder.Backups[i].Warnings = []string{"The backup " + folder.Backups[i].ID + " cannot be restored: its manifest is damaged or missing."}
 		}
 	})
