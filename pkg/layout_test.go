@@ -166,9 +166,9 @@ var layout = map[string]rules{
 	"frontend/pulsar": {
 		"auth authz broker catalog entryformat eventloop executor ingress jobs kafkabatch keyshared layout ledger " +
 			"lifecycle logerror metadata metastore naming ownership peerclients protocol pulsarpb refusal replication " +
-			"scalable schema schemabridge serving statelog subscription topic tracing transactions txn txnstate", true, true,
+			"scalable schema schemabridge schemacodec schemaid serving statelog subscription topic tracing transactions txn txnstate", true, true,
 	},
-	"frontend/restproducer": {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
+	"frontend/restproducer": {"authz client gateway health naming pulsarpb schema schemacodec schemaid textfile", false, true},
 	"frontend/websocket":    {"auth authz client gateway health naming pulsarpb", true, true},
 
 	"messaging/archive":     {"entrycache entryformat kafkabatch ledger ledgerlist objectstore", true, true},
@@ -221,7 +221,7 @@ var layout = map[string]rules{
 	},
 	"messaging/txn":         {"", false, false},
 	"messaging/txnbuffer":   {"ledger txn", false, true},
-	"messaging/schemacodec": {"pulsarpb schemaid textfile", false, false},
+	"messaging/schemacodec": {"jsondef pulsarpb schemaid textfile", false, false},
 
 	"broker/schemabridge": {
 		"conversions kafkabatch metastore naming protofile schema schemacodec schemaid subjects", false, true,
@@ -333,6 +333,7 @@ var layout = map[string]rules{
 	"sys/recordcodec": {"", false, false},
 
 	"testkit/authtest":   {"acl auth", false, false},
+	"testkit/avrotest":   {"", false, false},
 	"testkit/bookietest": {"invariant ledger metadata", true, true},
 	"testkit/brokertest": {
 		"balancer bookietest broker bubble catalog entryformat eventloop ingress jobs metadata naming ownership policy " +

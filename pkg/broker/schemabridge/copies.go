@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/messaging/schemaid"
 )
 
@@ -18,7 +19,7 @@ var ErrNotCopied = errors.New("a batch has records that the topic's schema canno
 
 // NewCopyTranslator returns the Translator for a cluster that knows no marks. It keeps every value, or fails with ErrNotCopied.
 func (b *Bridge) NewCopyTranslator(topic naming.TopicName) *Translator {
-	t := b.NewTranslator(topic, &schema.Schema{Type: schema.AutoConsume})
+	t := b.NewTranslator(topic, &schema.Schema{Type: schema.AutoConsume}, schemacodec.Lenient)
 	t.names, t.forCopies = b.Subjects.ValueSubjects(topic), true
 	return t
 }

@@ -4,6 +4,7 @@
 //	a version of the subject  ─ totopic.go ───▶  a version of the topic
 //	a version of the topic    ─ tosubject.go ─▶  a version of the subject
 //	Kafka's record            ─ Translator ───▶  a message without the mark, for a consumer that has declared a schema
+//	Pulsar's message          ─ Translator ───▶  a value that fails to decode, if the consumer's schema would misread it
 //	Pulsar's message          ─ Marker ───────▶  a record with a mark, while the topic has a subject
 //
 // What is stored is never changed. The two registries are not changed in one transaction, and no reader depends on that: every

@@ -38,6 +38,7 @@ func (t *Translator) exposeFaults(messages []kafkabatch.Message, common *writer)
 		case !isSound(*m):
 		case guarded:
 			m.Value, result = append(slices.Clip(m.Value), 1), schema.Guarded(number)
+			m.Fault = misreading(common.reading, m.Value) // a client that ran out of bytes before may now read the added one
 		default:
 			m.Fault = errBesideFault
 		}

@@ -161,6 +161,26 @@ func (b *Bridge) AdmitsConsumer(ctx context.Context, topic naming.TopicName, dec
 	return !has, err
 }
 
+// JSONSchemaOf returns the answer for the version schemaid.JSONSchema, or schema.ErrNotFound.
+func (b *Bridge) JSONSchemaOf(ctx context.Context, topic naming.TopicName) (none schema.Stored, _ error) {
+	if !b.Active() {
+		return none, schema.ErrNotFound
+	}
+	s, err := b.Subjects.Recent(ctx)
+	if err != nil {
+		return none, err
+	}
+	v := newest(s, b.Subjects.ValueSubjects(wholeTopic(schema.IDOf(topic))))
+	if v == nil || s.SchemaOf(v).Type != subjects.JSON {
+		return none, schema.ErrNotFound
+	}
+	parsed, err := b.Subjects.Parse(ctx, s, s.SchemaOf(v))
+	if err != nil {
+		return none, err
+	}
+	return schema.Stored{Schema: schema.Schema{Type: schema.JSON, Data: parsed.JSON.Bundle()}, Version: schemaid.JSONSchema}, nil
+}
+
 // Named implements schema.Peer.
 func (b *Bridge) Named(ctx context.Context, name schemaid.Name, message int) (none schema.Schema, _ error) {
 	if !b.Active() {

@@ -10,14 +10,17 @@ import (
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/messaging/schemaid"
 )
 
-// Translator rewrites Kafka's records for one of Pulsar's consumers. It is for one goroutine at a time.
+// Translator rewrites Kafka's records for one of Pulsar's consumers, and the Pulsar messages that it would misread. It is for one
+// goroutine at a time.
 type Translator struct {
 	history
 	names     []string
 	declared  schema.Schema
+	decoder   schemacodec.Decoder
 	forCopies bool
 
 	own     *form // the declared schema; with AUTO_CONSUME the topic's newest, or nil
@@ -25,17 +28,19 @@ type Translator struct {
 	writers map[writerKey]*writer
 	files   map[*subjects.Schema][][]int // the paths of their messages
 
+	readings map[int64]schemacodec.Reading // of the versions that Pulsar's entries have named; nil for one that is harmless
+
 	state                         *subjects.State
 	isFresh, reloaded, hasSubject bool // in this call of Translate
 	path                          []int
 }
 
 // NewTranslator returns nil for a consumer that takes values as bytes, text or numbers. It does not block.
-func (b *Bridge) NewTranslator(topic naming.TopicName, declared *schema.Schema) *Translator {
+func (b *Bridge) NewTranslator(topic naming.TopicName, declared *schema.Schema, d schemacodec.Decoder) *Translator {
 	if declared == nil || !isStructured(declared.Type) && declared.Type != schema.AutoConsume {
 		return nil
 	}
-	return &Translator{history: history{bridge: b, id: schema.IDOf(topic)}, declared: *declared}
+	return &Translator{history: history{bridge: b, id: schema.IDOf(topic)}, declared: *declared, decoder: d}
 }
 
 func isStructured(t schema.Type) bool {
@@ -53,19 +58,27 @@ func (t *Translator) Translate(ctx context.Context, entries [][]byte) ([][]byte,
 	t.hasSubject = newest(t.state, t.names) != nil
 	out := make([][]byte, len(entries))
 	for i, entry := range entries {
-		c := kafkabatch.ParseConverted(entry)
-		if c == nil || c.Fault == nil && !t.hasSubject && !slices.ContainsFunc(c.Messages, t.mayBeMarked) {
-			continue
-		}
-		err := t.prepare(ctx)
-		if err == nil && t.own != nil && isStructured(t.own.kind) {
-			out[i], err = t.translate(ctx, c)
+		var err error
+		if c := kafkabatch.ParseConverted(entry); c != nil {
+			out[i], err = t.translateRecords(ctx, c)
+		} else {
+			out[i], err = t.checkVersion(ctx, entry)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
+}
+
+func (t *Translator) translateRecords(ctx context.Context, c *kafkabatch.Converted) ([]byte, error) {
+	if c.Fault == nil && !t.hasSubject && !slices.ContainsFunc(c.Messages, t.mayBeMarked) {
+		return nil, nil
+	}
+	if err := t.prepare(ctx); err != nil || t.own == nil || !isStructured(t.own.kind) {
+		return nil, err
+	}
+	return t.translate(ctx, c)
 }
 
 func (t *Translator) mayBeMarked(m kafkabatch.Message) bool {
@@ -207,10 +220,13 @@ func (t *Translator) accept(m *kafkabatch.Message, mark schemaid.Mark, w *writer
 	case w.unreadable != nil:
 		m.Fault = w.unreadable
 	default:
-		m.Value, m.SchemaHeader = payload, nil
-		return w
+		m.Fault = misreading(w.reading, payload)
 	}
-	return nil
+	if m.Fault != nil {
+		return nil
+	}
+	m.Value, m.SchemaHeader = payload, nil
+	return w
 }
 
 // isSafeAsItIs reports that the consumer will either read a value rightly or fail: neither JSON nor Protobuf begins with 0.

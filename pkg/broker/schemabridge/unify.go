@@ -14,7 +14,7 @@ import (
 // maxTargets bounds the schemas that are tried for one batch.
 const maxTargets = 4
 
-var errMixed = errors.New("its batch has records of several schemas, and it cannot be written with that of the others")
+var errMixed = errors.New("it cannot be converted to the one schema in which the consumer gets its batch")
 
 // unify returns the one schema that an entry can name, and rewrites the values of the others. Delivering the entry in parts
 // would lose messages: clients acknowledge all of it when they are done with one part.
@@ -31,6 +31,9 @@ func (t *Translator) unify(messages []kafkabatch.Message, writers []*writer) *wr
 		if len(targets) < maxTargets && !slices.Contains(targets, writers[i]) {
 			targets = append(targets, writers[i])
 		}
+	}
+	if slices.ContainsFunc(writers, func(w *writer) bool { return w != nil && w.needsOwn }) {
+		return t.rewriteAsOwn(messages, writers)
 	}
 	if len(targets) == 1 {
 		return targets[0]
@@ -51,6 +54,16 @@ func (t *Translator) unify(messages []kafkabatch.Message, writers []*writer) *wr
 	return best
 }
 
+// rewriteAsOwn applies the defaults and aliases of the consumer's schema, for a client that does not.
+func (t *Translator) rewriteAsOwn(messages []kafkabatch.Message, writers []*writer) *writer {
+	own := &writer{form: t.own, version: kafkabatch.NoVersion}
+	if v := t.ownVersion(); v != nil {
+		own.version = v.Version
+	}
+	t.rewriteAll(messages, writers, own)
+	return own
+}
+
 func (t *Translator) rewriteAll(messages []kafkabatch.Message, writers []*writer, target *writer) (faults int) {
 	rewriters, room := map[*writer]schemacodec.Rewriter{}, kafkabatch.MaxInflated
 	for i, w := range writers {
@@ -67,9 +80,11 @@ func (t *Translator) rewriteAll(messages []kafkabatch.Message, writers []*writer
 			m.Fault = fmt.Errorf("%w: %w", errMixed, err)
 		} else {
 			m.Value, room = value, room-len(value)
-			continue
+			m.Fault = misreading(target.reading, value)
 		}
-		faults++
+		if m.Fault != nil {
+			faults++
+		}
 	}
 	return faults
 }

@@ -9,6 +9,7 @@ import (
 	"geminga/pkg/broker/subjects"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/messaging/schemaid"
 )
 
@@ -21,6 +22,9 @@ type writer struct {
 	version    int64 // by which the consumer asks for it
 	ofTopic    bool  // the topic's subject has it
 	unreadable error // why the consumer's schema cannot read it
+
+	reading  schemacodec.Reading // nil: the consumer misreads none of its values
+	needsOwn bool                // the consumer reads its values rightly only if they are rewritten with its own schema
 }
 
 type writerKey struct {
@@ -75,6 +79,10 @@ func (t *Translator) newWriter(ctx context.Context, key writerKey) (*writer, err
 	w := &writer{form: t.bridge.forms.of(named), version: kafkabatch.NoVersion, ofTopic: t.state.IsLiveIn(name, t.names)}
 	if why := t.checkReadable(w.form); why != nil {
 		w.unreadable = fmt.Errorf("the consumer's schema cannot read that with %s: %w", name, why)
+	}
+	if t.declared.Type != schema.AutoConsume {
+		w.reading = schemacodec.NewReading(w.form.codec, t.own.codec, t.decoder)
+		w.needsOwn = t.decoder == schemacodec.ByFieldNames && t.own.codec.NeedsOwnSchema(w.form.codec)
 	}
 	if named.Type == schema.JSON { // JSON needs no writer's schema, and clients could not parse this one
 		return w, nil

@@ -14,6 +14,8 @@ import (
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
+	"geminga/pkg/messaging/schemacodec"
+	"geminga/pkg/messaging/schemaid"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/sys/textfile"
 	"geminga/rpc/pulsarpb"
@@ -130,6 +132,18 @@ func (p *production) decoded(texts source) source {
 	}
 }
 
+// useJSONSchema checks the messages against the JSON Schema of the topic's subject, if it has one. Kafka consumers get them with its id.
+func (p *production) useJSONSchema(ctx context.Context, c connection) error {
+	schema, version, err := c.Schema(ctx, c.topic.String(), schemaid.JSONSchema)
+	if errors.Is(err, client.ErrNoSchema) || err == nil && version != schemaid.JSONSchema {
+		return nil
+	}
+	if err == nil {
+		p.codec, err = schemacodec.NewJSONSchema(schema.Data)
+	}
+	return err
+}
+
 func (p *production) open(ctx context.Context, c connection) (*client.Producer, error) {
 	defer p.Err.Progress(func() string { return "Connecting" })()
 	o := client.ProducerOptions{Topic: c.topic.String(), SendTimeout: p.Timeout, MaxPending: 10_000,
@@ -143,6 +157,11 @@ func (p *production) open(ctx context.Context, c connection) (*client.Producer, 
 	}
 	if err := p.useSchema(o.Schema); err != nil {
 		return nil, err
+	}
+	if schema == nil && !p.raw {
+		if err := p.useJSONSchema(ctx, c); err != nil {
+			return nil, err
+		}
 	}
 	// A Key_Shared subscription gives a whole batch to the consumer of one key.
 	o.BatchMessages = int(p.batch)

@@ -15,6 +15,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/schemaid"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -30,6 +31,9 @@ func handleGetSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
 		}
 		if err := cmp.Or(badName, err); err != nil {
 			return schema.Stored{}, err
+		}
+		if version == schemaid.JSONSchema {
+			return c.server.catalog.Schemas.Bridge.JSONSchemaOf(ctx, name)
 		}
 		return c.server.catalog.Schemas.SchemaRegistry().Get(ctx, schema.IDOf(name), version)
 	}, func(s schema.Stored, err error) {

@@ -45,7 +45,7 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	}
 	c.consumers[id] = k
 	declared := schemaOf(req.Schema)
-	k.translation.translator = c.server.catalog.Schemas.Bridge.NewTranslator(name, declared)
+	k.translation.translator = c.server.catalog.Schemas.Bridge.NewTranslator(name, declared, c.avroDecoder())
 	policy, ranges := keysOf(req)
 	c.server.topics.Subscribe(&serving.ConsumerRequest{
 		Request: subscription.Request{

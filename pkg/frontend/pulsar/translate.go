@@ -25,7 +25,7 @@ const translateAgain = time.Second
 // holdForTranslation reports that the delivery will be written later.
 func (k *consumer) holdForTranslation(d *delivery) bool {
 	t := &k.translation
-	if t.translator == nil || !t.running && !kafkabatch.MayBeConverted(d.Entry.Payload.Data) {
+	if t.translator == nil || !t.running && !t.mayChange(d) {
 		return false
 	}
 	held := *d
@@ -37,6 +37,14 @@ func (k *consumer) holdForTranslation(d *delivery) bool {
 		k.c.Post(k.translateWaiting) // after the other deliveries of this turn
 	}
 	return true
+}
+
+// mayChange must not be called while the goroutine runs, since that uses the translator.
+func (t *translation) mayChange(d *delivery) bool {
+	if t.translator != nil {
+		return t.translator.MayChange(d.Entry.Payload.Data)
+	}
+	return kafkabatch.MayBeConverted(d.Entry.Payload.Data)
 }
 
 func (k *consumer) isOpen() bool { return !k.c.IsClosed && k.c.consumers[k.id] == k }
@@ -59,7 +67,7 @@ func (k *consumer) translateWaiting() {
 			c.Post(func() { k.writeTranslated(translated) })
 			return
 		}
-		c.Warn(ingress.KindNotAdmitted, "Kafka's records wait for their schema", "topic", k.topicName.String(), "reason", err)
+		c.Warn(ingress.KindNotAdmitted, "messages wait for their schema", "topic", k.topicName.String(), "reason", err)
 		time.AfterFunc(translateAgain, func() { c.Post(k.translateWaiting) })
 	}()
 }
@@ -67,6 +75,9 @@ func (k *consumer) translateWaiting() {
 // writeTranslated takes the new data of the first deliveries that wait, or nil for one that keeps its own.
 func (k *consumer) writeTranslated(entries [][]byte) {
 	c, t := k.c, &k.translation
+	for len(entries) < len(t.waiting) && !t.mayChange(&t.waiting[len(entries)]) { // or a busy consumer would never leave the goroutine
+		entries = append(entries, nil)
+	}
 	for i, entry := range entries {
 		d := &t.waiting[i]
 		c.sink.queued.Add(-int64(len(d.Entry.Payload.Data)))

@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/schemacodec"
+	"geminga/pkg/messaging/schemaid"
 	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
@@ -50,11 +51,25 @@ func (h *Handler) encoderFor(ctx context.Context, topic naming.TopicName, r *req
 	stored, _, err := h.gateway.Client.Schema(ctx, topic.String(), version)
 	switch {
 	case errors.Is(err, client.ErrNoSchema) && !byVersion:
-		return &encoder{}, nil
+		return h.encoderForJSONSchema(ctx, topic)
 	case err != nil:
 		return nil, err
 	}
 	return newEncoder(schema.Schema{Type: schema.Type(stored.Type), Data: stored.Data, Properties: stored.Properties})
+}
+
+// encoderForJSONSchema is for a topic without a schema. If its subject has a JSON Schema, Kafka consumers get the messages with that
+// schema's id, so they must fit it.
+func (h *Handler) encoderForJSONSchema(ctx context.Context, topic naming.TopicName) (*encoder, error) {
+	stored, _, err := h.gateway.Client.Schema(ctx, topic.String(), schemaid.JSONSchema)
+	if errors.Is(err, client.ErrNoSchema) {
+		return &encoder{}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	codec, err := schemacodec.NewJSONSchema(stored.Data)
+	return &encoder{whole: codec}, err
 }
 
 func (r *request) declaredSchema() (schema.Schema, error) {

@@ -80,7 +80,8 @@ func (s *site) pulsarReads(own *schema.Schema, records ...kafkatest.Record) stri
 
 // pulsarReadsEntry returns what a consumer decodes.
 func (s *site) pulsarReadsEntry(own *schema.Schema, entry []byte) string {
-	if translated := must(s.bridge.NewTranslator(topic, own).Translate(s.t.Context(), [][]byte{entry}))[0]; translated != nil {
+	translator := s.bridge.NewTranslator(topic, own, schemacodec.Lenient)
+	if translated := must(translator.Translate(s.t.Context(), [][]byte{entry}))[0]; translated != nil {
 		entry = translated
 	}
 	writer := *own
@@ -222,6 +223,23 @@ func TestRandomBatchesGiveNoWrongValue(t *testing.T) {
 	}
 }
 
+// The Python client refuses the renamed record, and then reads the null as the index of an enum. It only fails because the value ends there.
+func TestTheAddedFieldMakesNoValueReadable(t *testing.T) {
+	const enum = `{"type":"enum","name":"E","symbols":["NEW","PAID"]}`
+	with := func(name, branches string) string {
+		return `{"type":"record","name":"R","fields":[{"name":"in","type":{"type":"record","name":"` + name +
+			`","fields":[{"name":"state","type":[` + branches + `]}]}}]}`
+	}
+	s := start(t)
+	sound := marked(s.register("t-value", "", with("Old", `"null",`+enum)), `{"in":{"state":null}}`)
+	unknown := kafkatest.Record{Value: append(schemaid.Prefix(12345, nil), 0)}
+	translator := s.bridge.NewTranslator(topic, avroOf(with("New", enum+`,"null"`)), schemacodec.FallsBack)
+	entry := must(translator.Translate(t.Context(), [][]byte{converted(kafkabatch.Stamp{}, sound, unknown)}))[0]
+	_, messages, err := kafkatest.Read(kafkabatch.AppendFetched(nil, entry))
+	expect(t, "the entry", err, nil)
+	expect(t, "the first value", string(messages[0].Value), "\xff")
+}
+
 func TestARecordWaitsForItsSchema(t *testing.T) {
 	s, release := start(t), make(chan struct{})
 	late := s.another(func(o *brokertest.Options) {
@@ -234,7 +252,7 @@ func TestARecordWaitsForItsSchema(t *testing.T) {
 		}
 	})
 	r := marked(s.register("t-value", "", point), `{"x":42,"y":7}`)
-	translator, entries := late.bridge.NewTranslator(topic, avroOf(point)), [][]byte{converted(kafkabatch.Stamp{}, r)}
+	translator, entries := late.bridge.NewTranslator(topic, avroOf(point), schemacodec.Lenient), [][]byte{converted(kafkabatch.Stamp{}, r)}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := translator.Translate(ctx, entries); err == nil {

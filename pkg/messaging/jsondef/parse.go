@@ -25,7 +25,8 @@ type Definition struct {
 	Compact string // without white space
 	Sorted  string // and with the members of each object in order
 
-	root *jsonschema.Schema
+	root   *jsonschema.Schema
+	others map[string]string
 }
 
 // Parse takes the other schemas by the names that $ref has for them. A schema that names no draft is of draft 7.
@@ -48,7 +49,7 @@ func Parse(text string, others map[string]string) (*Definition, error) {
 	}
 	var compact bytes.Buffer
 	err = json.Compact(&compact, []byte(text))
-	return &Definition{compact.String(), textOf(tree), root}, err
+	return &Definition{compact.String(), textOf(tree), root, others}, err
 }
 
 func textOf(v any) string {

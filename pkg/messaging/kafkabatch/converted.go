@@ -44,13 +44,14 @@ func MayBeConverted(entry []byte) bool {
 	return section.Parse(entry) == nil && bytes.HasPrefix(section.Metadata, []byte("\x0a\x05"+producerName))
 }
 
-// Converted is a result of ToPulsar whose values can be replaced.
+// Converted is a result of ToPulsar, or an entry of a Pulsar producer, whose values can be replaced.
 type Converted struct {
 	Messages []Message
 	Fault    error // why it has a whole record batch in place of messages
 
-	entry []byte
-	meta  pulsarpb.MessageMetadata
+	entry  []byte
+	meta   pulsarpb.MessageMetadata
+	single bool // it is a message of Pulsar's, and no batch
 }
 
 // Message is a record of a Converted.
@@ -77,6 +78,25 @@ func ParseConverted(entry []byte) *Converted {
 	body, err := entryformat.Decompress(c.meta.GetCompression(), section.Body, c.meta.GetUncompressedSize())
 	if err != nil || c.meta.NumMessagesInBatch == nil || !c.parseMessages(body) {
 		return nil
+	}
+	return c
+}
+
+// ParsePulsar is ParseConverted for the entry of a Pulsar producer. It returns nil for one that is encrypted, chunked or damaged.
+func ParsePulsar(entry []byte) *Converted {
+	var section entryformat.Section
+	c := &Converted{entry: entry}
+	if section.Parse(entry) != nil || proto.Unmarshal(section.Metadata, &c.meta) != nil ||
+		len(c.meta.EncryptionKeys) > 0 || c.meta.GetNumChunksFromMsg() > 1 || c.meta.GetNullValue() {
+		return nil
+	}
+	body, err := entryformat.Decompress(c.meta.GetCompression(), section.Body, c.meta.GetUncompressedSize())
+	c.single = c.meta.NumMessagesInBatch == nil
+	if err != nil || !c.single && !c.parseMessages(body) {
+		return nil
+	}
+	if c.single {
+		c.Messages = []Message{{Value: body, original: body}}
 	}
 	return c
 }
@@ -109,7 +129,9 @@ var errOutgrown = errors.New("its batch would be larger than clients accept")
 // reports that there was room to keep the original values of those in a property.
 func (c *Converted) Rewrite(version int64, misfit []byte) (entry []byte, whole bool) {
 	var body []byte
-	if c.Fault == nil {
+	if c.single {
+		body, whole = c.singleBody(misfit)
+	} else if c.Fault == nil {
 		body = c.body(misfit, true)
 		whole = body != nil
 		if !whole {
@@ -128,6 +150,25 @@ func (c *Converted) Rewrite(version int64, misfit []byte) (entry []byte, whole b
 	brokerEntry := c.entry[:len(c.entry)-len(entryformat.CutBrokerEntry(c.entry))]
 	out, _ := entryformat.AppendSection(slices.Clone(brokerEntry), &c.meta, body) // the required fields were parsed
 	return out, whole
+}
+
+// maxOriginal bounds the value that a single message keeps in a property.
+const maxOriginal = 1 << 20
+
+func (c *Converted) singleBody(misfit []byte) (body []byte, whole bool) {
+	m := &c.Messages[0]
+	c.meta.Compression, c.meta.UncompressedSize = nil, nil
+	if m.Fault == nil {
+		return append([]byte{}, m.Value...), true
+	}
+	why := string(asText(fmt.Appendf(nil, "%.300s", m.Fault)))
+	c.meta.Properties = append(c.meta.Properties, &pulsarpb.KeyValue{Key: new(UndecodableProperty), Value: &why})
+	whole = len(m.original) <= maxOriginal
+	if whole {
+		original := base64.StdEncoding.EncodeToString(m.original)
+		c.meta.Properties = append(c.meta.Properties, &pulsarpb.KeyValue{Key: new(ValueProperty), Value: &original})
+	}
+	return misfit, whole
 }
 
 // body returns nil if it is too large.

@@ -17,6 +17,7 @@ type avroFormat struct {
 	root        *avroType
 	defaults    int // the most bytes that defaults add to one record
 	hasDecimals bool
+	hasFloats   bool
 }
 
 // avroType is a type with its references resolved.
@@ -39,6 +40,7 @@ func parseAvro(definition []byte) (*avroFormat, error) {
 func (f *avroFormat) resolve(n *avro.SchemaNode, namespace string, named map[string]*avroType) (*avroType, error) {
 	t := &avroType{SchemaNode: n}
 	f.hasDecimals = f.hasDecimals || n.LogicalType == "decimal"
+	f.hasFloats = f.hasFloats || n.Type == "float" || n.Type == "double"
 	var parts []*avro.SchemaNode
 	switch n.Type {
 	case "null", "boolean", "int", "long", "float", "double", "string", "bytes":
@@ -105,7 +107,11 @@ func (f *avroFormat) encode(text []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.schema.AppendEncode([]byte{}, value) // nil would be no value
+	payload, err := f.schema.AppendEncode([]byte{}, value) // nil would be no value
+	if err != nil {
+		return nil, err
+	}
+	return payload, f.checkFloats(text, payload)
 }
 
 // read keeps the branch that the text has chosen in each union.
@@ -139,11 +145,22 @@ func (jsonFormat) decode(payload []byte) ([]byte, error) {
 // encode lets unknown fields pass: they are sent, and consumers ignore them.
 func (f jsonFormat) encode(text []byte) ([]byte, error) {
 	if f.definition != nil {
-		if _, err := f.definition.read(text); err != nil {
+		if err := f.check(text); err != nil {
 			return nil, err
 		}
 	}
 	var compact bytes.Buffer
 	err := json.Compact(&compact, text)
 	return compact.Bytes(), err
+}
+
+func (f jsonFormat) check(text []byte) error {
+	value, err := f.definition.read(text)
+	if err != nil {
+		return err
+	}
+	if payload, noAvro := f.definition.schema.AppendEncode(nil, value); noAvro == nil {
+		return f.definition.checkFloats(text, payload)
+	}
+	return nil
 }

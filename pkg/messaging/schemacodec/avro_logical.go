@@ -28,64 +28,16 @@ func checkUnits(writer, reader *avroFormat) error {
 	if writer == nil || reader == nil {
 		return nil
 	}
-	return unitComparison{}.compare(writer.root, reader.root)
+	return pairTypes(writer, reader).otherUnit
 }
 
-// unitComparison has the pairs of types that have been compared, or are being compared.
-type unitComparison map[[2]*avroType]bool
-
-func (seen unitComparison) compare(w, r *avroType) (err error) {
-	if seen[[2]*avroType{w, r}] {
-		return nil
-	}
-	seen[[2]*avroType{w, r}] = true
+func compareUnits(w, r *avroType) error {
 	switch {
-	case w.Type == "union":
-		for _, branch := range w.parts {
-			err = cmp.Or(err, seen.compare(branch, r))
-		}
-	case r.Type == "union":
-		if branch := r.branchFor(w); branch != nil {
-			return seen.compare(w, branch)
-		}
-	case len(w.Fields) > 0:
-		return seen.compareFields(w, r)
-	case w.Type == r.Type && len(w.parts) == 1 && len(r.parts) == 1:
-		return seen.compare(w.parts[0], r.parts[0])
-	case w.unit() != "" && r.unit() != "" && w.unit() != r.unit():
+	case w.unit() == r.unit():
+	case w.unit() != "" && r.unit() != "":
 		return fmt.Errorf("%s would be read as %s", w.unit(), r.unit())
-	}
-	return err
-}
-
-func (seen unitComparison) compareFields(w, r *avroType) error {
-	written := map[string]*avroType{}
-	for i, field := range w.Fields {
-		written[field.Name] = w.parts[i]
-	}
-	for i, field := range r.Fields {
-		for _, name := range append([]string{field.Name}, field.Aliases...) {
-			if written[name] == nil {
-				continue
-			}
-			if err := seen.compare(written[name], r.parts[i]); err != nil {
-				return fmt.Errorf("field %.200s: %w", field.Name, err)
-			}
-			break
-		}
-	}
-	return nil
-}
-
-// branchFor returns the branch of a union that reads a type, or nil.
-func (t *avroType) branchFor(w *avroType) *avroType {
-	for _, matches := range []func(*avroType) bool{
-		func(b *avroType) bool { return b.Type == w.Type && b.Name == w.Name },
-		func(b *avroType) bool { return b.Type == w.Type || w.Type == "int" && b.Type == "long" },
-	} {
-		if i := slices.IndexFunc(t.parts, matches); i >= 0 {
-			return t.parts[i]
-		}
+	case r.LogicalType == "decimal":
+		return fmt.Errorf("%s would be read as %s", w.label(), r.unit())
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package schemacodec
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -14,6 +15,8 @@ import (
 type avroReader struct {
 	rest, json []byte
 	err        error
+	// tolerable says that err is a negative index or a number with too many bytes. The Python client reads on after both.
+	tolerable bool
 }
 
 // maxDecimalDigits bounds the work for one decimal. A longer one is shown as its bytes.
@@ -28,6 +31,7 @@ func (r *avroReader) fail(err error) {
 func (r *avroReader) long() int64 {
 	v, n := binary.Varint(r.rest)
 	if n <= 0 {
+		r.tolerable = r.tolerable || n < 0
 		r.fail(errShort)
 		return 0
 	}
@@ -44,10 +48,25 @@ func (r *avroReader) take(n int64) (taken []byte) {
 	return taken
 }
 
+// blockLength reads how many items of an array or a map follow. It is 0 at their end.
+func (r *avroReader) blockLength() int64 {
+	n := r.long()
+	if n >= 0 {
+		return n
+	}
+	r.long() // the bytes of the block
+	if n == math.MinInt64 {
+		r.fail(errShort)
+		return 0
+	}
+	return -n
+}
+
 // choice reads the index of one of n branches or symbols.
 func (r *avroReader) choice(n int) (int64, bool) {
 	i := r.long()
 	if i < 0 || i >= int64(n) {
+		r.tolerable = r.tolerable || i < 0
 		r.fail(fmt.Errorf("it chooses number %d of %d branches or symbols", i, n))
 	}
 	return i, r.err == nil
@@ -92,11 +111,7 @@ func (r *avroReader) separate() {
 
 func (r *avroReader) blocks(t *avroType, brackets string, depth int) {
 	r.json = append(r.json, brackets[0])
-	for n := r.long(); n != 0; n = r.long() {
-		if n < 0 {
-			n = -n
-			r.long() // the bytes of the block
-		}
+	for n := r.blockLength(); n > 0; n = r.blockLength() {
 		for ; n > 0 && r.err == nil; n-- {
 			r.separate()
 			if t.Type == "map" {

@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
+	"unicode/utf16"
+	"unicode/utf8"
 
 	"geminga/pkg/sys/textfile"
 )
@@ -110,6 +113,8 @@ func (c *Codec) Encode(text []byte) (m Message, err error) {
 	text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))
 	switch err = checkJSON(text); {
 	case err != nil:
+	case hasLoneSurrogate(text):
+		err = errors.New(`it has half of a surrogate pair, such as \ud800, which is not a character`)
 	case c.SeparatesKey():
 		m, err = c.format.(*pair).encodeParts(text)
 	default:
@@ -157,6 +162,30 @@ func checkJSON(text []byte) error {
 		return fmt.Errorf("it is not JSON: %w", json.Unmarshal(text, new(json.RawMessage)))
 	}
 	return nil
+}
+
+// hasLoneSurrogate finds an escape in valid JSON that decoders would replace with U+FFFD.
+func hasLoneSurrogate(text []byte) bool {
+	escapeAt := func(i int) rune {
+		if i+6 > len(text) || text[i] != '\\' || text[i+1] != 'u' {
+			return 0
+		}
+		code, _ := strconv.ParseUint(string(text[i+2:i+6]), 16, 16)
+		return rune(code)
+	}
+	for i := 0; i < len(text); i++ {
+		if text[i] != '\\' {
+			continue
+		}
+		if first := escapeAt(i); utf16.IsSurrogate(first) {
+			if utf16.DecodeRune(first, escapeAt(i+6)) == utf8.RuneError {
+				return true
+			}
+			i += 6
+		}
+		i++
+	}
+	return false
 }
 
 // nesting returns the greatest depth of the arrays and objects in JSON.

@@ -1,5 +1,6 @@
 // Package schemacodec turns payloads into JSON by their topic's schema, and JSON into payloads. It is for people and for REST.
-// The broker itself looks into a payload only where it crosses from one protocol to the other (Fits, Rewriter).
+// The broker itself looks into a payload only where it crosses from one protocol to the other (Fits, Rewriter), or where a consumer's
+// schema could misread it (Reading).
 //
 //	AVRO               plain JSON: unions are bare, and bytes are a string of the code points 0 to 255
 //	JSON               as it is; Encode checks it against the definition

@@ -18,7 +18,7 @@ func (c *Codec) Fits(payload []byte) bool {
 }
 
 func (f *avroFormat) fits(payload []byte) bool {
-	s := avroSkipper{avroReader{rest: payload}, 4096 + 64*len(payload)}
+	s := newSkipper(payload)
 	s.skip(f.root, 0)
 	return s.err == nil && len(s.rest) == 0
 }
@@ -32,10 +32,28 @@ type avroSkipper struct {
 // maxSkipDepth is beyond what the decoders of clients follow.
 const maxSkipDepth = 10_000
 
-func (s *avroSkipper) skip(t *avroType, depth int) {
+func newSkipper(payload []byte) avroSkipper {
+	return avroSkipper{avroReader{rest: payload}, 4096 + 64*len(payload)}
+}
+
+// step reports whether one more value may be read.
+func (s *avroSkipper) step(depth int) bool {
 	s.steps--
 	if s.steps < 0 || depth > maxSkipDepth {
 		s.fail(errTooDeep)
+	}
+	return s.err == nil
+}
+
+// skipKey comes before each item of an array or a map.
+func (s *avroSkipper) skipKey(t *avroType) {
+	if t.Type == "map" {
+		s.take(s.long())
+	}
+}
+
+func (s *avroSkipper) skip(t *avroType, depth int) {
+	if !s.step(depth) {
 		return
 	}
 	switch t.Type {
@@ -61,15 +79,9 @@ func (s *avroSkipper) skip(t *avroType, depth int) {
 }
 
 func (s *avroSkipper) skipBlocks(t *avroType, depth int) {
-	for n := s.long(); n != 0; n = s.long() {
-		if n < 0 {
-			n = -n
-			s.long()
-		}
+	for n := s.blockLength(); n > 0; n = s.blockLength() {
 		for ; n > 0 && s.err == nil; n-- {
-			if t.Type == "map" {
-				s.take(s.long())
-			}
+			s.skipKey(t)
 			s.skip(t.parts[0], depth+1)
 		}
 	}

@@ -115,7 +115,7 @@ func (size float) appendBits(dst []byte, bits uint64) []byte {
 }
 
 func (size float) encode(text []byte) ([]byte, error) {
-	f, err := strconv.ParseFloat(strings.Trim(string(text), `"`), 8*int(size))
+	f, err := parseFloat(strings.Trim(string(text), `"`), 8*int(size))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%.40s is not a number of %d bits", text, 8*size)

@@ -32,14 +32,15 @@ func NewRewriter(from, to, reader *Codec) Rewriter {
 		rewritten, err := across.AppendEncode([]byte{}, value)
 		_, badBefore := before.Decode(payload, &was, avro.TaggedUnions())
 		_, badAfter := after.Decode(rewritten, &is, avro.TaggedUnions())
-		if err = cmp.Or(err, badBefore, badAfter); err == nil && !sameValue(was, is) {
+		if err = cmp.Or(err, badBefore, badAfter); err == nil && (!sameValue(was, is) || !to.Fits(rewritten)) {
 			err = errors.New("a value would be lost")
 		}
 		return rewritten, err
 	}
 }
 
-// resolve ignores the names of the outermost records, as Pulsar does.
+// resolve ignores the names of the outermost records, as Pulsar does. A symbol that the reader lacks does not make it fail, since most
+// values do not use that symbol. It gets an index beyond the end of the reader's enum.
 func resolve(writer, reader *avroFormat) (_ *avro.Schema, err error) {
 	if writer == nil || reader == nil {
 		return nil, errors.New("they are not both Avro")
@@ -47,14 +48,53 @@ func resolve(writer, reader *avroFormat) (_ *avro.Schema, err error) {
 	if err := checkUnits(writer, reader); err != nil {
 		return nil, err
 	}
-	reading := reader.schema
-	if root := *reading.Root(); root.Type == "record" && writer.root.Type == "record" && root.Name != writer.root.Name {
+	reading, root := reader.schema, reader.schema.Root()
+	changed := addSymbols(root, writer.root.SchemaNode)
+	if root.Type == "record" && writer.root.Type == "record" && root.Name != writer.root.Name {
 		root.Aliases = append(slices.Clip(root.Aliases), fullName(writer.root.Name, writer.root.Namespace))
+		changed = true
+	}
+	if changed {
 		if reading, err = root.Schema(avro.WithLaxNames(nil)); err != nil {
 			return nil, err
 		}
 	}
 	return avro.Resolve(writer.schema, reading)
+}
+
+// addSymbols appends to each enum of the reader that has no default the further symbols of the writer's enum of that name.
+func addSymbols(reader, writer *avro.SchemaNode) (added bool) {
+	written := map[string][]string{}
+	eachEnum(writer, func(enum *avro.SchemaNode) { written[enum.Name] = enum.Symbols })
+	eachEnum(reader, func(enum *avro.SchemaNode) {
+		known := map[string]bool{}
+		for _, symbol := range enum.Symbols {
+			known[symbol] = true
+		}
+		for _, symbol := range written[enum.Name] {
+			if !enum.HasEnumDefault && !known[symbol] {
+				enum.Symbols, added = append(enum.Symbols, symbol), true
+			}
+		}
+	})
+	return added
+}
+
+func eachEnum(n *avro.SchemaNode, visit func(*avro.SchemaNode)) {
+	if n == nil {
+		return
+	}
+	if n.Type == "enum" {
+		visit(n)
+	}
+	for i := range n.Fields {
+		eachEnum(&n.Fields[i].Type, visit)
+	}
+	for i := range n.Branches {
+		eachEnum(&n.Branches[i], visit)
+	}
+	eachEnum(n.Items, visit)
+	eachEnum(n.Values, visit)
 }
 
 // sameValue is reflect.DeepEqual, except that NaN equals itself.

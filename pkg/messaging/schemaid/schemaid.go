@@ -58,6 +58,10 @@ const (
 // Missing is a version that no topic has, since no schema has the id 0.
 const Missing = int64(byID)
 
+// JSONSchema is the version by which a client asks for the JSON Schema of a topic's subject, as a jsondef bundle. Such a schema is not
+// among the versions that the topic counts.
+const JSONSchema = Missing | 1<<32
+
 // OfID returns the name of an id.
 func OfID(id int32) Name { return byID | Name(uint32(id)) }
 
