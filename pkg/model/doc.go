@@ -2,10 +2,11 @@
 // a model of what every reader is owed. It is the place where features meet, so every new one gets its operations and its rule
 // here.
 //
-// The test checks five promises:
+// The test checks these promises:
 //
 //   - Each reader gets every record that no rule of the operator has removed, in order and unchanged.
 //   - No reader gets a record of a transaction that is open or aborted.
+//   - A reader with a schema decodes the value that was sent, or is told that it cannot.
 //   - An offset never names two records, and a record never has two offsets.
 //   - A share group gives up a record on which its workers fail, and no other. Its dead-letter topic then has the record.
 //   - A stream consumer of a scalable topic gets each key in order, across splits and merges.

@@ -212,7 +212,7 @@ func (w *world) receiveAll(c *brokertest.Peer) (entries []pulsarEntry) {
 		var meta entryformat.Metadata
 		w.must(errors.Join(section.Parse(payload), section.Verify(), meta.Parse(section.Metadata)))
 		if meta.Chunks <= 1 {
-			entries = append(entries, pulsarEntry{[]*pulsarpb.MessageIdData{cmd.Message.MessageId}, w.unpack(&meta, section.Body)})
+			entries = append(entries, pulsarEntry{[]*pulsarpb.MessageIdData{cmd.Message.MessageId}, w.unpack(&meta, &section)})
 			continue
 		}
 		if meta.ChunkID == 0 {
@@ -222,25 +222,27 @@ func (w *world) receiveAll(c *brokertest.Peer) (entries []pulsarEntry) {
 			e.ids = append(e.ids, cmd.Message.MessageId)
 			e.messages[0].value += string(section.Body)
 			if len(e.ids) == int(meta.Chunks) {
-				e.messages[0].value = w.fromPulsarValue(meta.SchemaVersion, []byte(e.messages[0].value))
+				e.messages[0].value = w.fromPulsarValue(meta.SchemaVersion, []byte(e.messages[0].value), nil)
 				entries = append(entries, *e)
 			}
 		}
 	}
 }
 
-func (w *world) unpack(meta *entryformat.Metadata, body []byte) (messages []delivered) {
-	body, err := entryformat.Decompress(meta.Compression, body, meta.UncompressedSize)
+func (w *world) unpack(meta *entryformat.Metadata, section *entryformat.Section) (messages []delivered) {
+	body, err := entryformat.Decompress(meta.Compression, section.Body, meta.UncompressedSize)
 	w.must(err)
 	if !meta.Batch {
-		return []delivered{{string(meta.PartitionKey), w.fromPulsarValue(meta.SchemaVersion, body), -1}}
+		var whole pulsarpb.MessageMetadata
+		w.must(proto.Unmarshal(section.Metadata, &whole))
+		return []delivered{{string(meta.PartitionKey), w.fromPulsarValue(meta.SchemaVersion, body, whole.Properties), -1}}
 	}
 	for range meta.NumMessages {
 		var single pulsarpb.SingleMessageMetadata
 		start := 4 + int(binary.BigEndian.Uint32(body))
 		w.must(proto.Unmarshal(body[4:start], &single))
 		end := start + int(single.GetPayloadSize())
-		value := w.fromPulsarValue(meta.SchemaVersion, body[start:end])
+		value := w.fromPulsarValue(meta.SchemaVersion, body[start:end], single.Properties)
 		messages, body = append(messages, delivered{single.GetPartitionKey(), value, -1}), body[end:]
 	}
 	return messages

@@ -2,19 +2,40 @@ package model
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/binary"
 	"slices"
+	"strings"
 
 	"geminga/pkg/broker/subjects"
+	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/schemaid"
 	"geminga/rpc/pulsarpb"
 )
 
-// In a typed world every value is Avro of one of two versions, and each client names the version in its own protocol's way. A
+// In a typed world every value is Avro of one of three versions, and each client names the version in its own protocol's way. A
 // reader that is told the wrong one decodes a value that nobody has sent.
-var avroVersions = []string{
+//
+// Pulsar consumers declare the second version, and decode like the Python client: they take the third version's HELD for PAID, which
+// has the same index in their enum. So the broker must deliver such a value as undecodable, and every other value as it is.
+var avroVersions = [...]string{
 	`{"type":"record","name":"R","fields":[{"name":"text","type":"string"}]}`,
-	`{"type":"record","name":"R","fields":[{"name":"n","type":"int","default":0},{"name":"text","type":"string"}]}`,
+	withStates(`"NEW","PAID"`),
+	withStates(`"NEW","HELD","PAID"`),
+}
+
+const versionWithHeld = 2
+
+func withStates(symbols string) string {
+	return `{"type":"record","name":"R","fields":[
+		{"name":"state","type":{"type":"enum","name":"State","symbols":[` + symbols + `]},"default":"PAID"},
+		{"name":"text","type":"string"}]}`
+}
+
+// isHeld chooses the records that are not PAID. The broker does not check chunked messages, whose text is longer.
+func isHeld(version int, text string) bool {
+	return version == versionWithHeld && len(text) == len("r00005") && strings.HasSuffix(text, "5")
 }
 
 func (w *world) registerSchemas(t *topic) {
@@ -41,7 +62,14 @@ func (w *world) consumerSchema() *pulsarpb.Schema {
 }
 
 func asAvro(version int, text string) []byte {
-	return append(binary.AppendVarint(make([]byte, version), int64(len(text))), text...)
+	var value []byte
+	switch {
+	case isHeld(version, text):
+		value = binary.AppendVarint(nil, 1)
+	case version > 0:
+		value = binary.AppendVarint(nil, int64(version)) // the index of PAID
+	}
+	return append(binary.AppendVarint(value, int64(len(text))), text...)
 }
 
 // kafkaValue changes the version from record to record, so that batches mix them.
@@ -69,10 +97,11 @@ func pulsarValue(version []byte, r *record) []byte {
 }
 
 func fromAvro(version int, value []byte) string {
-	if version < 0 || version >= len(avroVersions) || len(value) <= version {
+	beforeText := min(version, 1) + 1
+	if version < 0 || version >= len(avroVersions) || len(value) < beforeText {
 		return "without a version: " + string(value)
 	}
-	text := string(value[version+1:])
+	text := string(value[beforeText:])
 	if !bytes.Equal(value, asAvro(version, text)) {
 		return "of another version: " + string(value)
 	}
@@ -87,12 +116,36 @@ func (w *world) fromKafkaValue(value []byte) string {
 	return fromAvro(version, value[min(len(value), len(w.marks[0])):])
 }
 
-func (w *world) fromPulsarValue(version, value []byte) string {
-	switch {
-	case !w.typed:
+func (w *world) fromPulsarValue(schemaVersion, value []byte, properties []*pulsarpb.KeyValue) string {
+	if !w.typed {
 		return string(value)
-	case len(version) != 8:
+	}
+	if i := slices.IndexFunc(properties, func(p *pulsarpb.KeyValue) bool { return p.GetKey() == kafkabatch.ValueProperty }); i >= 0 {
+		return w.fromUndecodable(properties[i].GetValue(), properties)
+	}
+	if len(schemaVersion) != 8 {
 		return fromAvro(-1, value)
 	}
-	return fromAvro(int(binary.BigEndian.Uint64(version)), value)
+	version := int(binary.BigEndian.Uint64(schemaVersion))
+	for plain := range avroVersions {
+		if int64(version) == schema.Guarded(int64(plain)) {
+			version, value = plain, bytes.TrimSuffix(value, []byte{1})
+		}
+	}
+	text := fromAvro(version, value)
+	if isHeld(version, text) {
+		return "HELD read as PAID: " + text
+	}
+	return text
+}
+
+// fromUndecodable does what an application does with a value that fails to decode: it takes the original from a property.
+func (w *world) fromUndecodable(encoded string, properties []*pulsarpb.KeyValue) string {
+	original, err := base64.StdEncoding.DecodeString(encoded)
+	w.must(err)
+	text := fromAvro(versionWithHeld, bytes.TrimPrefix(original, w.marks[versionWithHeld]))
+	if !isHeld(versionWithHeld, text) {
+		w.t.Fatalf("the value %q was delivered as undecodable, although the consumer can read it: %v", original, properties)
+	}
+	return text
 }

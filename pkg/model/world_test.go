@@ -72,7 +72,7 @@ type world struct {
 	backlogCache bool
 
 	typed bool
-	marks [2][]byte // of avroVersions
+	marks [len(avroVersions)][]byte // of avroVersions
 
 	brokerKeepsForEver bool
 	namespaceRetention time.Duration // 0: none

@@ -10,7 +10,8 @@ import (
 // The tool runs only in a campaign. This test notices at once when a change of the code takes away the lines that a fault
 // replaces.
 func TestMutationsApply(t *testing.T) {
-	for _, dir := range []string{"../../pkg/messaging/subscription", "../../pkg/messaging/topic", "../../pkg/model"} {
+	for _, name := range []string{"messaging/subscription", "messaging/topic", "model", "broker/backup"} {
+		dir := filepath.Join("../../pkg", name)
 		text, err := os.ReadFile(filepath.Join(dir, "testdata", "mutations"))
 		if err != nil {
 			t.Fatal(err)
