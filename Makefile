@@ -71,9 +71,10 @@ images: image-binaries ## geminga/bookied and geminga/brokerd, for deploy/docker
 # Any image with bash, coreutils, grep and curl.
 BASE_IMAGE ?= buildpack-deps:stable-curl
 
-test-image: image-binaries ## geminga/standalone, which takes the place of apachepulsar/pulsar in test suites
+test-image: image-binaries ## geminga/standalone, which takes the place of apachepulsar/pulsar or apache/kafka in test suites
 	rm -rf $(BIN)/image/standalone && cp -R deploy/docker/standalone $(BIN)/image/ && mkdir $(BIN)/image/standalone/data $(BIN)/image/standalone/logs
 	cp deploy/conf/brokerd.conf $(BIN)/image/standalone/conf/standalone.conf
+	cp deploy/docker/kafka-run $(BIN)/image/
 	chmod -R a+rX $(BIN)/image && chmod -R g+w $(BIN)/image/standalone
 	docker build -q -t geminga/standalone --build-arg BASE=$(BASE_IMAGE) -f deploy/docker/standalone.Dockerfile $(BIN)/image
 
@@ -272,7 +273,7 @@ campaign.balance: build ## 200 topics, five of them hot, while brokers come and 
 SERIALIZERS ?= $(BIN)/serializers
 campaign.registry: build ## Confluent's serializers for Python, Go and Node beside Pulsar's clients, while a broker is killed
 	integration/serializers/install.sh "$(SERIALIZERS)"
-	$(INTEGRATION) -timeout 15m -v -run TestConfluentSerializers ./kafka -registry.serializers "$(abspath $(SERIALIZERS))" $(ARGS)
+	$(INTEGRATION) -timeout 15m -v -run 'TestConfluentSerializers|TestGeneratedPairsOfSchemas' ./kafka -registry.serializers "$(abspath $(SERIALIZERS))" $(ARGS)
 
 campaign.fuzz: test.fuzz ## also the decoders of Kafka's batches, of Produce and of payloads, whose seeds make test runs
 	$(UNIT) ./pkg/messaging/kafkabatch -run '^$$' -fuzz '^FuzzDecoders$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x

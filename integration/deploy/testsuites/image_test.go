@@ -131,24 +131,33 @@ func TestTestcontainersForGoWithTransactions(t *testing.T) {
 	expect(t, string(m.Payload()), "committed")
 }
 
-func TestTestcontainersForJava(t *testing.T) {
+func runJava(t *testing.T, file string) string {
+	t.Helper()
 	jars := t.TempDir()
 	run(t, "mvn", "--batch-mode", "--quiet", "--file=testdata/java/pom.xml", "dependency:copy-dependencies",
 		"-DoutputDirectory="+jars)
 	api := run(t, "docker", "version", "--format={{.Server.APIVersion}}") // the library's default is too new for older engines
-	out := run(t, "java", "-XX:TieredStopAtLevel=1", "-Dapi.version="+api, "-cp", jars+"/*", "testdata/java/FirstMessage.java")
+	out := run(t, "java", "-XX:TieredStopAtLevel=1", "-Dapi.version="+api, "-cp", jars+"/*", "testdata/java/"+file)
 	t.Log(regexp.MustCompile(`RESULT .*`).FindAllString(out, -1))
-	expect(t, out, "RESULT received hello", "RESULT received committed")
+	return out
+}
+
+func TestTestcontainersForJava(t *testing.T) {
+	expect(t, runJava(t, "FirstMessage.java"), "RESULT received hello", "RESULT received committed")
+}
+
+// composeWith returns a function that runs Compose on a file. The containers and volumes are removed when the test ends.
+func composeWith(t *testing.T, file string) func(args ...string) string {
+	compose := func(args ...string) string {
+		t.Helper()
+		return run(t, append([]string{"docker", "compose", "--progress=quiet", "-p", "geminga-standalone-test", "-f", file}, args...)...)
+	}
+	t.Cleanup(func() { compose("--profile=setup", "down", "--volumes") })
+	return compose
 }
 
 func TestCompose(t *testing.T) {
-	compose := func(args ...string) string {
-		t.Helper()
-		return run(t, append([]string{
-			"docker", "compose", "--progress=quiet", "-p", "geminga-standalone-test", "-f", "testdata/compose.yaml",
-		}, args...)...)
-	}
-	t.Cleanup(func() { compose("--profile=setup", "down", "--volumes") })
+	compose := composeWith(t, "testdata/compose.yaml")
 	began := time.Now()
 	compose("up", "--wait")
 	firstMessage(t, "pulsar://"+compose("port", "pulsar", "6650"), began)
