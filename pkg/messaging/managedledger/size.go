@@ -20,12 +20,20 @@ func (m *ManagedLedger) EstimateSizes() {
 	m.sizes.estimateNext()
 }
 
+// AwaitEstimates is EstimateSizes, and calls done on the executor when the sampling has ended. A ledger that could not be read stays
+// without an estimate, which is no error.
+func (m *ManagedLedger) AwaitEstimates(done func(error)) {
+	m.sizes.waiting = append(m.sizes.waiting, done)
+	m.EstimateSizes()
+}
+
 // sizeEstimator samples one ledger at a time, and publishes the estimate in a new view. It runs on the topic's executor.
 type sizeEstimator struct {
 	env      *Env
 	state    *state
 	shared   *sharedlog.Log
 	sampling bool
+	waiting  []func(error)
 }
 
 func (e *sizeEstimator) estimateNext() {
@@ -35,6 +43,18 @@ func (e *sizeEstimator) estimateNext() {
 	if i >= 0 && !e.sampling && e.state.live() {
 		e.sampling = true
 		e.sample(closed[i], 0, 0)
+	}
+	e.answerIfIdle()
+}
+
+func (e *sizeEstimator) answerIfIdle() {
+	if e.sampling {
+		return
+	}
+	waiting := e.waiting
+	e.waiting = nil
+	for _, done := range waiting {
+		done(nil)
 	}
 }
 
@@ -65,6 +85,7 @@ func (e *sizeEstimator) sample(seg sharedlog.Segment, from, bytes int64) {
 					n := max(quarter, int64(len(entries)))
 					e.sample(seg, from+n, bytes+size*n/int64(len(entries)))
 				}
+				e.answerIfIdle()
 			})
 		})
 }

@@ -212,6 +212,26 @@ func TestQuotaClosesBehindReceipts(t *testing.T) {
 	})
 }
 
+// The sweeper closes a topic right after opening it. The size of a ledger that was open in a crash is only known after a read.
+func TestTheSummaryAfterACrashHasTheSize(t *testing.T) {
+	for enforced, least := range map[bool]int64{true: 30_000, false: 30} {
+		withBacklog(t, Options{}, func(b *backlogged) {
+			b.publish(30, 0)
+			b.crash()
+			b.cluster.Delay(1, time.Second)
+			b.cluster.Delay(2, time.Second)
+			b.mustOpen()
+			if enforced {
+				b.do(b.topic.Enforce)
+			}
+			b.do(b.topic.Close)
+			if s := b.topic.Summary(); s.Bytes < least || enforced && s.Subscriptions["s"].BacklogBytes != least {
+				t.Errorf("enforced: %t; the summary is %+v, want %d bytes", enforced, s, least)
+			}
+		})
+	}
+}
+
 func TestEviction(t *testing.T) {
 	withBacklog(t, Options{}, func(b *backlogged) {
 		b.publish(30, 0)

@@ -104,6 +104,7 @@ func (t *Topic) Enforce(done func(error)) {
 	if b.rules.TTL > 0 {
 		steps = slices.Insert(steps, 1, b.checkTTL)
 	}
+	steps = append(steps, t.managed.AwaitEstimates) // for the summary, if the last owner has crashed
 	var next func(error)
 	next = func(err error) {
 		if err = cmp.Or(err, t.ready()); err != nil || len(steps) == 0 {
@@ -216,7 +217,9 @@ func (t *Topic) storeSummary() {
 			delete(s.Subscriptions, name)
 		}
 	}
-	s.Bytes, s.Replicas = m.Stats().Bytes, m.Activity(time.Now()).Replicas
+	stats := m.Stats()
+	s.Bytes = max(stats.Bytes, stats.Entries) // a topic whose size is not known yet must not pass for empty
+	s.Replicas = m.Activity(time.Now()).Replicas
 	if t.offsets != nil {
 		s.EndOffset = t.offsets.endOfMessages()
 	}
