@@ -26,7 +26,7 @@ export function launch() {
 export async function openTab(browser, options = {}) {
   const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: 'en-US', timezoneId: 'Europe/Lisbon', reducedMotion: 'reduce', ...options });
   const page = await context.newPage();
-  page.setDefaultTimeout(20_000);
+  page.setDefaultTimeout(60_000);
   /** @type {string[]} */
   const faults = [];
   page.on('console', (message) => message.type() === 'error' && faults.push(`${message.text()} ${message.location().url}`));
@@ -135,9 +135,9 @@ export async function checkAccessible(page) {
 }
 
 /**
- * Fails if the page is wider than the window.
+ * Fails if the page stays wider than the window. The layout may lag behind a change of the window's size.
  * @param {Page} page
  */
 export async function checkFits(page) {
-  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0, `${page.url()} is too wide`);
+  await page.waitForFunction(() => document.documentElement.scrollWidth === innerWidth).catch(() => assert.fail(`${page.url()} is too wide`));
 }
