@@ -57,7 +57,7 @@ func (t *topic) chooseConfigs(here kafkaclient.Settings, defaults map[string]str
 	if size > most {
 		delete(t.configs, maxMessageBytes)
 		findings.Add(migration.Note,
-			"max.message.bytes is above Geminga's maxMessageSize. A larger batch stops the copy until you raise that.", t.name)
+			"max.message.bytes is above Geminga's maxMessageSize, which can be at most 5 MiB. A larger batch stops the copy.", t.name)
 	}
 }
 
