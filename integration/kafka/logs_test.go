@@ -18,7 +18,7 @@ var hurried = []string{
 	"defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0", "brokerDeleteInactiveTopicsEnabled=true",
 	"managedLedgerMaxEntriesPerLedger=1", "managedLedgerMinLedgerRolloverTimeMinutes=0", "retentionCheckIntervalInSeconds=1",
 	"brokerDeleteInactiveTopicsFrequencySeconds=1", "brokerClosedTopicsSweepIntervalSeconds=1",
-	"brokerServiceCompactionMonitorIntervalInSeconds=1", "backlogQuotaCheckIntervalInSeconds=1",
+	"brokerServiceCompactionMonitorIntervalInSeconds=1", "backlogQuotaCheckIntervalInSeconds=1", "kafkaFetchedRetentionMinutes=0",
 }
 
 func (s *groupSite) rest(method, path, body string) string {

@@ -13,7 +13,7 @@ import (
 
 // backlogSettings are the broker's level of the policies that bound backlogs.
 type backlogSettings struct {
-	ttl, expiration                      int
+	ttl, expiration, fetchHold           int
 	ttlCheck, expirationCheck            int
 	quotaBytes, quotaSeconds, quotaCheck int
 	quotaGB                              float64
@@ -31,6 +31,9 @@ func (c *backlogSettings) register(s *settings.Set, t *topic.Options) {
 		"time without consumers after which a subscription is deleted with its backlog; 0: never").In("minutes").Dynamic()
 	s.Int(&c.expirationCheck, "subscriptionExpiryCheckIntervalInMinutes", 5, signed,
 		"longest time between two looks for such subscriptions; 0: no looks").In("minutes").Dynamic()
+	s.Int(&c.fetchHold, "kafkaFetchedRetentionMinutes", 60, settings.Range{Min: 0, Max: 525_600},
+		"how long a topic without Kafka's own retention keeps the messages from the offset of a fetch on, so that a consumer "+
+			"without a group can restart from its checkpoint; 0: only while it is connected").In("minutes").Dynamic()
 	s.Bool(&c.checkQuotas, "backlogQuotaCheckEnabled", true,
 		"compare backlogs with their quotas regularly; false: only when a producer connects").Dynamic()
 	s.Int(&c.quotaCheck, "backlogQuotaCheckIntervalInSeconds", 60, positive, "time between two such checks").In("s").Dynamic()
@@ -74,6 +77,7 @@ func (c *backlogSettings) fill(p *policy.Policies, t *topic.Options) {
 	}
 	t.Backlog = topic.BacklogRules{
 		TTLCheck: every(c.ttlCheck, time.Minute), SubscriptionCheck: every(c.expirationCheck, time.Minute), QuotaCheck: -1,
+		FetchHold: time.Duration(c.fetchHold) * time.Minute,
 	}
 	if c.checkQuotas {
 		t.Backlog.QuotaCheck = every(c.quotaCheck, time.Second)

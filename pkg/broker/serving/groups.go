@@ -85,6 +85,5 @@ func (ts *Registry) GroupStatsOfClosed(name naming.TopicName, summary *topic.Sum
 	if summary == nil {
 		summary = &topic.Summary{}
 	}
-	return kafkareaders.GroupStatsOf(ts.GroupsOfClosed(name, summary), summary.Kafka.Released, summary.EndOffset,
-		summary.Kafka.Gaps, summary.Kafka.Claim.Any)
+	return summary.Kafka.GroupStats(ts.GroupsOfClosed(name, summary), summary.EndOffset)
 }

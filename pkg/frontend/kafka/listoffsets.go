@@ -84,6 +84,9 @@ func (f *Frontend) listOffset(
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return found, codeAdminTimedOut
 	}
+	if err == nil && millis == timeLatest {
+		p.loaded.Topic.Fetchers().Hold(found.Offset)
+	}
 	return found, codeOf(err)
 }
 

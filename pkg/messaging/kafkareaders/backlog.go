@@ -1,16 +1,12 @@
 package kafkareaders
 
 import (
-	"sync"
-	"time"
-
 	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/executor"
 )
 
 // Lag returns how many messages a group has yet to read. end is Env.EndOfMessages. The messages before released do not count,
-// since a TTL or a quota has given them up, although the group still gets those that are stored.
+// since they are deleted, or a TTL or a quota has given them up. The group still gets those that are stored.
 func (g Group) Lag(released, end int64, gaps offsetgap.List) int64 {
 	if g.Offset == NoOffset {
 		return 0
@@ -21,7 +17,7 @@ func (g Group) Lag(released, end int64, gaps offsetgap.List) int64 {
 // Release applies the rules to the lag of the groups. What they release is trimmed at the next check of retention.
 func (s *Set) Release(done func()) {
 	rules := s.env.Rules()
-	if s.log == nil || rules.MaxAge <= 0 && rules.MaxBytes <= 0 || !s.claim().Any {
+	if s.log == nil || rules.MaxAge <= 0 && rules.MaxBytes <= 0 || !s.HasGroups() {
 		done()
 		return
 	}
@@ -44,19 +40,9 @@ type Backlog struct {
 	First  ledger.Position
 }
 
-// slowestGroup is the last Backlog that has been found.
-type slowestGroup struct {
-	Backlog
-	known     bool
-	searching bool
-}
-
-// slowestOf returns a Backlog without its position, or false if no group has one that counts for quotas.
-func (s *Set) slowestOf(groups []Group) (slowest Backlog, ok bool) {
-	if s.log == nil || s.env.Rules().Ignored {
-		return Backlog{}, false
-	}
-	for _, g := range groups {
+// slowestGroup returns a Backlog without its position, or false if no group has one.
+func (s *Set) slowestGroup() (slowest Backlog, ok bool) {
+	for _, g := range s.groups() {
 		offset := max(g.Offset, s.released)
 		if g.Lag(s.released, s.env.EndOfMessages(), s.env.Managed.Gaps()) > 0 && (!ok || offset < slowest.Offset) {
 			slowest, ok = Backlog{Group: g.ID, Offset: offset}, true
@@ -68,46 +54,13 @@ func (s *Set) slowestOf(groups []Group) (slowest Backlog, ok bool) {
 // LongestBacklog gives done the backlog that begins first, or false if no group has one or it cannot be found. done may run
 // inline.
 func (s *Set) LongestBacklog(done func(Backlog, bool)) {
-	b, ok := s.slowestOf(s.groups())
+	b, ok := s.slowestGroup()
 	if !ok {
 		done(Backlog{}, false)
 		return
 	}
-	m := s.env.Managed
-	if s.slowest.known && s.slowest.Offset == b.Offset && m.Exists(s.slowest.First) {
-		b.First = s.slowest.First
-		done(b, true)
-		return
-	}
-	s.log.PositionOf(b.Offset, func(p ledger.Position, err error) {
-		s.env.Exec.PostFunc(func() {
-			b.First = p
-			s.slowest.Backlog, s.slowest.known = b, err == nil && m.Exists(p)
-			done(b, s.slowest.known)
-		})
+	s.entryOf(b.Offset, func(p ledger.Position, found bool) {
+		b.First = p
+		done(b, found)
 	})
-}
-
-// searchWait bounds what the search for a backlog delays stats, which are needed most when the bookies do not answer.
-const searchWait = 200 * time.Millisecond
-
-// longestBacklogSoon is LongestBacklog that gives up after searchWait, and at once while an earlier search is under way.
-func (s *Set) longestBacklogSoon(done func(Backlog, bool)) {
-	if s.slowest.searching {
-		done(Backlog{}, false)
-		return
-	}
-	var once sync.Once
-	var timer *executor.Timer
-	s.slowest.searching = true
-	s.LongestBacklog(func(b Backlog, ok bool) {
-		s.slowest.searching = false
-		if timer != nil {
-			timer.Stop()
-		}
-		once.Do(func() { done(b, ok) })
-	})
-	if s.slowest.searching {
-		timer = s.env.Exec.After(searchWait, executor.Func(func() { once.Do(func() { done(Backlog{}, false) }) }))
-	}
 }

@@ -35,6 +35,8 @@ type Fetchers struct {
 		byConnection map[Connection]*fetcher
 		pruneAt      int // when there are so many
 		serial       uint64
+		places       places
+		hold         time.Duration // see SetHold
 	}
 }
 
@@ -71,6 +73,7 @@ func (fs *Fetchers) Begin(c Connection, offset int64, who func() Client) {
 		fs.mu.byConnection[c] = f
 	}
 	f.offset, f.waiting = offset, true
+	fs.holdLocked(offset)
 }
 
 // End notes what the connection has got, and the offset after that.

@@ -83,7 +83,7 @@ func (s *Set) Need(done func(first ledger.Position)) {
 }
 
 func (s *Set) needOfConfirmed(done func(ledger.Position)) {
-	claim, fetched := s.claim(), s.Fetchers.lowest()
+	claim, fetched := s.claim(), s.Fetchers.firstHeld()
 	if !claim.Any && fetched == nobody {
 		s.last = answer{}
 		done(ledger.Latest)
@@ -96,7 +96,7 @@ func (s *Set) needOfConfirmed(done func(ledger.Position)) {
 	s.release(func(released ledger.Position) {
 		s.locate(lowest, func(committed ledger.Position) {
 			s.locate(fetched, func(first ledger.Position) {
-				if s.claim().asksMoreThan(claim) || s.Fetchers.lowest() < fetched { // a reader has come or gone back meanwhile
+				if s.claim().asksMoreThan(claim) || s.Fetchers.firstHeld() < fetched { // a reader has come or gone back meanwhile
 					done(ledger.Earliest)
 					return
 				}

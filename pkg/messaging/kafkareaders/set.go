@@ -5,6 +5,7 @@ import (
 
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
 
@@ -37,7 +38,8 @@ type Groups interface {
 
 // Rules bound what readers keep.
 type Rules struct {
-	// Ignored says that they keep nothing, because the topic has Kafka's own retention or compaction.
+	// Ignored says that they keep nothing, because the topic has Kafka's own retention or compaction. Their backlogs still
+	// count for stats and quotas.
 	Ignored  bool          `json:"ignored,omitempty"`
 	MaxAge   time.Duration `json:"maxAge,omitempty"`   // by a TTL, or by a quota that evicts; 0: no limit
 	MaxBytes int64         `json:"maxBytes,omitempty"` // by a quota that evicts; 0: no limit
@@ -65,12 +67,14 @@ type Set struct {
 
 	returnBy time.Time // until then the fetchers of an earlier owner may come back
 	last     answer    // of Need
-	released int64     // the rules have released the messages before this offset
-	slowest  slowestGroup
+	released int64     // the messages before this offset are deleted, or the rules have released them
+	located  located
 }
 
 // New returns the set of a topic that is being opened.
-func New(env Env) *Set { return &Set{env: env} }
+func New(env Env) *Set {
+	return &Set{env: env, located: located{entries: map[int64]ledger.Position{}}}
+}
 
 // SetLog lets the set find the entries of offsets. Until then each reader keeps the whole topic.
 func (s *Set) SetLog(log *offsetlog.Log) {

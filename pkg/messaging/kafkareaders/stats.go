@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"geminga/pkg/messaging/offsetgap"
 	"geminga/pkg/observe/series"
 )
 
@@ -21,7 +20,8 @@ type GroupStats struct {
 	Lag int64
 	// Keeps says that the group keeps its backlog from being trimmed.
 	Keeps bool
-	// BacklogBytes and OldestStored are known only for the groups that are furthest behind. For others they are -1 and zero.
+	// Where the entry at the group's offset has not been found, BacklogBytes is estimated from the lag, and OldestStored is zero.
+	// BacklogBytes is -1 if a topic has been closed by a build that stored no Sizes.
 	BacklogBytes int64
 	OldestStored time.Time
 	Fetchers     []FetcherStats
@@ -40,27 +40,31 @@ type FetcherStats struct {
 
 // Stats gives done the stats, perhaps inline.
 func (s *Set) Stats(done func(Stats)) {
-	s.longestBacklogSoon(func(longest Backlog, found bool) {
-		st := Stats{Groups: GroupStatsOf(s.groups(), s.released, s.env.EndOfMessages(), s.env.Managed.Gaps(), !s.env.Rules().Ignored)}
-		for i := range st.Groups {
-			g := &st.Groups[i]
-			if found && g.Lag > 0 && max(g.Offset, s.released) == longest.Offset {
-				before := longest.First
-				before.Entry--
-				g.BacklogBytes, g.OldestStored = s.env.Managed.BytesAfter(before), s.env.Managed.StoredAt(longest.First)
-			}
+	s.measureSoon(func() {
+		var st Stats
+		if groups := s.groups(); len(groups) > 0 {
+			now := Summary{Released: s.released, Gaps: s.env.Managed.Gaps(), Sizes: s.sizes()}
+			st.Groups = now.groupStats(groups, s.env.EndOfMessages(), !s.env.Rules().Ignored)
 		}
 		st.assign(s.Fetchers.stats())
 		done(st)
 	})
 }
 
-// GroupStatsOf returns what can be told of groups without the topic's log. See Group.Lag for released and end.
-func GroupStatsOf(groups []Group, released, end int64, gaps offsetgap.List, keep bool) (all []GroupStats) {
+// GroupStats returns what can be told of groups while the topic is closed. See Group.Lag for end.
+func (s *Summary) GroupStats(groups []Group, end int64) []GroupStats {
+	return s.groupStats(groups, end, s.Claim.Any)
+}
+
+func (s *Summary) groupStats(groups []Group, end int64, keep bool) (all []GroupStats) {
 	for _, g := range groups {
-		st := GroupStats{Group: g, Lag: g.Lag(released, end, gaps), Keeps: keep}
+		st := GroupStats{Group: g, Lag: g.Lag(s.Released, end, s.Gaps), Keeps: keep}
 		if st.Lag > 0 {
-			st.BacklogBytes = -1
+			size := s.Sizes.at(max(g.Offset, s.Released), end, s.Gaps)
+			st.BacklogBytes = size.Bytes
+			if size.Stored != 0 {
+				st.OldestStored = time.UnixMilli(size.Stored)
+			}
 		}
 		all = append(all, st)
 	}

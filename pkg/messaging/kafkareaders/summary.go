@@ -19,6 +19,10 @@ type Summary struct {
 	// ReturnBy is the time, in ms since 1970, until which fetchers may come back. With Fetched it counts from the next opening.
 	ReturnBy int64 `json:"returnBy,omitempty"`
 	Fetched  bool  `json:"fetched,omitempty"`
+	// Places are held as of ClosedAt, in ms since 1970. With Fetched their time does not run while the topic is closed.
+	Places   []Place `json:"places,omitempty"`
+	ClosedAt int64   `json:"closedAt,omitempty"`
+	Sizes    Sizes   `json:"sizes,omitempty"`
 }
 
 // Resume goes on from the summary of the last owner, which is nil if that has not closed the topic cleanly.
@@ -33,12 +37,28 @@ func (s *Set) Resume(before *Summary) {
 	default:
 		s.returnBy = time.UnixMilli(before.ReturnBy)
 	}
+	switch {
+	case !s.env.Managed.OffsetsInUse():
+	case before == nil || before.ClosedAt == 0: // nobody knows where consumers have been
+		s.Fetchers.resume([]Place{{At: time.Now().UnixMilli()}}, 0)
+	case before.Fetched:
+		s.Fetchers.resume(before.Places, max(0, time.Since(time.UnixMilli(before.ClosedAt))))
+	default:
+		s.Fetchers.resume(before.Places, 0)
+	}
 }
 
 // Summary returns the summary, without the topic's id.
 func (s *Set) Summary() Summary {
 	summary := Summary{Claim: s.last.claim, End: s.end(), Released: s.released, Fetched: s.Fetchers.lowest() != nobody}
 	summary.Gaps = s.env.Managed.Gaps()
+	if s.env.Managed.OffsetsInUse() {
+		summary.Places, _ = s.Fetchers.heldPlaces()
+		summary.ClosedAt = time.Now().UnixMilli()
+	}
+	if s.log != nil && (s.env.Managed.OffsetsInUse() || s.HasGroups()) {
+		summary.Sizes = s.sizes()
+	}
 	if !s.last.known {
 		summary.Claim = s.claim()
 	}
@@ -48,10 +68,13 @@ func (s *Set) Summary() Summary {
 	return summary
 }
 
-// TrimDue postpones the time at which the oldest ledger could be trimmed if there were no groups. It returns false if they keep
-// that ledger for as long as the Claim of the Summary holds.
+// TrimDue postpones the time at which the oldest ledger could be trimmed if there were no readers. It returns false if groups
+// keep that ledger for as long as the Claim of the Summary holds.
 func (s *Set) TrimDue(due time.Time) (time.Time, bool) {
 	claim, end := s.last.claim, s.env.Managed.EndOfOldestLedger()
+	if _, held := s.Fetchers.heldPlaces(); held.After(due) && s.env.Rules() == (Rules{}) { // other rules may end the hold sooner
+		due = held
+	}
 	if !claim.Any {
 		return due, true
 	}

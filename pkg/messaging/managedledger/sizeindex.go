@@ -15,6 +15,8 @@ const (
 	maxSizeMarks = 128     // about 1 KiB in the topic's key
 	// saveSizesAfter is how many new bytes are worth a put of the list. It bounds what has to be read after a crash.
 	saveSizesAfter = 256 << 20
+	// maxStretchForStats is the largest that is read only to show a size.
+	maxStretchForStats = 8 << 20
 )
 
 // sizeIndex gives exact sizes to whatever deletes or admits by size. Each mark's value is the size of its ledger up to and
@@ -106,13 +108,19 @@ func (x *sizeIndex) atLeast(s sharedlog.Snapshot, p ledger.Position, limit int64
 	ms := x.marksOf(s, first)
 	i := ms.Find(p)
 	least := bytes - ms[i].Value
-	switch {
-	case ms[i].At == p || least > limit || bytes-ms[i-1].Value <= limit:
+	if ms[i].At == p || least > limit || bytes-ms[i-1].Value <= limit {
 		return least, stretch{}, true
-	case p.Entry-ms[i-1].At.Entry < ms[i].At.Entry-p.Entry:
-		return least, stretch{from: ms[i-1], to: ledgerlist.Mark{At: p, Value: sharedlog.UnknownSize}}, false
 	}
-	return least, stretch{from: ledgerlist.Mark{At: p, Value: sharedlog.UnknownSize}, to: ms[i]}, false
+	return least, stretch{from: ms[i-1], to: ms[i]}.shorterSide(p), false
+}
+
+// shorterSide returns the part of a stretch to read for a mark at p.
+func (r stretch) shorterSide(p ledger.Position) stretch {
+	unknown := ledgerlist.Mark{At: p, Value: sharedlog.UnknownSize}
+	if p.Entry-r.from.At.Entry < r.to.At.Entry-p.Entry {
+		return stretch{from: r.from, to: unknown}
+	}
+	return stretch{from: unknown, to: r.to}
 }
 
 // cut returns the first position that leaves at most so many bytes after it, or what to read to find it.
@@ -207,6 +215,53 @@ func (m *ManagedLedger) BytesAtLeast(p ledger.Position, limit int64, done func(i
 			return missing, answered
 		},
 		failed: func(err error) { done(bytes, err) },
+	})
+}
+
+// marksAround returns the marks before and at or after p, which is the position before an entry. It returns false if p has a mark
+// itself, or if the size of its ledger is not known.
+func (x *sizeIndex) marksAround(s sharedlog.Snapshot, p ledger.Position) (r stretch, inexact bool) {
+	ms := x.marksOf(s, s.Find(p.Ledger))
+	i := ms.Find(p)
+	if ms[i].At == p || ms[i].Value == sharedlog.UnknownSize {
+		return stretch{from: ms[i], to: ms[i]}, false
+	}
+	return stretch{from: ms[i-1], to: ms[i]}, true
+}
+
+// BytesFrom returns the size of the log from an entry on, which must exist. It takes entries to be alike only between two marks,
+// and so is more exact than BytesAfter.
+func (m *ManagedLedger) BytesFrom(entry ledger.Position) int64 {
+	m.assertCurrent()
+	s, p := m.shared.Snapshot(), entry.Preceding()
+	r, inexact := m.exact.marksAround(s, p)
+	passed := r.from.Value
+	switch {
+	case passed == sharedlog.UnknownSize:
+		return s.BytesAfter(p)
+	case inexact:
+		passed += int64(float64(r.to.Value-passed) * float64(p.Entry-r.from.At.Entry) / float64(r.to.At.Entry-r.from.At.Entry))
+	}
+	return s.BytesFrom(s.Find(p.Ledger)) - passed
+}
+
+// MeasureFrom makes BytesFrom exact for an entry, if that could otherwise be wrong by a tenth and it takes only a short read. done
+// runs on the executor, perhaps inline.
+func (m *ManagedLedger) MeasureFrom(entry ledger.Position, done func()) {
+	m.assertCurrent()
+	p := entry.Preceding()
+	m.exact.ask(sizeQuestion{
+		try: func(s sharedlog.Snapshot) (stretch, bool) {
+			if s.Exists(entry) {
+				r, inexact := m.exact.marksAround(s, p)
+				if doubt := r.to.Value - r.from.Value; inexact && doubt <= maxStretchForStats && doubt > m.BytesFrom(entry)/10 {
+					return r.shorterSide(p), false
+				}
+			}
+			done()
+			return stretch{}, true
+		},
+		failed: func(error) { done() },
 	})
 }
 

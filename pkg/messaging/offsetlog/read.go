@@ -63,6 +63,13 @@ func (l *Log) Start(done func(start int64, err error)) {
 	r.begin()
 }
 
+// StartUnnoticed is Start for the topic itself. It does not count as a use of the log.
+func (l *Log) StartUnnoticed(done func(start int64, err error)) {
+	r := &request{log: l, onlyStart: true, unnoticed: true, run: func(r *request) { done(r.start, nil) }}
+	r.failed = func(err error) { done(0, err) }
+	r.begin()
+}
+
 // Read gives done the entries from a position on, up to about maxBytes and at least one. At the end of the log it gives none; it
 // never waits. The first entry may begin before the offset, or after it if compaction has removed that.
 //

@@ -20,6 +20,9 @@ type request struct {
 	inLog  bool // it is only about the log, without the compacted ledger
 	// onlyStart says that it reads no entry, and so need not search the compacted ledger.
 	onlyStart bool
+	// anySource says that it reads every record that any Source has.
+	anySource bool
+	unnoticed bool // see StartUnnoticed
 
 	tail  Tail
 	view  managedledger.View // has every entry of tail, and perhaps newer ones
@@ -35,7 +38,7 @@ func (l *Log) begin(run func(*request), failed func(error)) {
 // begin starts the request with a new view, at first and whenever its view is outdated.
 func (r *request) begin() {
 	l := r.log
-	if !r.inLog { // the topic asks those questions itself
+	if !r.inLog && !r.unnoticed { // the topic asks those questions itself
 		l.used.Store(true)
 	}
 	tail, closed := l.state()
@@ -47,7 +50,11 @@ func (r *request) begin() {
 	if l.earlier != nil {
 		r.view.Number(l.earlier)
 	}
-	switch source := Source(l.source.Load()); {
+	source := Source(l.source.Load())
+	if r.anySource {
+		source = LogFirst
+	}
+	switch {
 	case r.inLog || source == LogOnly:
 		r.view = r.view.Uncompacted()
 	case r.view.Compacted != nil && source == LogFirst && (!r.onlyStart || !r.view.Compacted.HasOffsets):

@@ -20,6 +20,8 @@ type BacklogRules struct {
 	KafkaRetention bool
 	// RetentionOverShares says that retention also deletes what share groups have not finished. It is checked as often as quotas.
 	RetentionOverShares bool
+	// FetchHold is for how long the messages from the offset of one of Kafka's fetches on are kept, unless KafkaRetention is set.
+	FetchHold time.Duration
 
 	// The longest interval between two checks of each rule; -1: no checks.
 	TTLCheck, SubscriptionCheck, QuotaCheck time.Duration
@@ -48,6 +50,9 @@ type BacklogMonitor struct {
 	rules     *BacklogRules   // never changed, only replaced
 	checks    *periodicChecks // nil: none are scheduled
 	evictions evictionCounts
+
+	unchecked int64 // bytes; see stored
+	checking  bool
 }
 
 // periodicChecks are the timers that enforce one set of rules.

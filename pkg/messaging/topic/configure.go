@@ -35,6 +35,9 @@ func (t *Topic) Configure(o Options) {
 		t.dedup.Configure(&next.Dedup)
 	}
 	t.backlog.rules = &next.Backlog
+	if t.kafka != nil {
+		t.kafka.Fetchers.SetHold(next.Backlog.FetchHold)
+	}
 	t.backlog.schedule()
 	shared := ratelimit.WithRate(t.subEnv.DispatchRate.Load(), next.Subscriptions.DispatchRatePerTopic)
 	t.subEnv.DispatchRate.Store(shared)

@@ -70,6 +70,7 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 	}
 	if t.offsets != nil {
 		t.offsets.stored(ops, first, t.txns.buffer)
+		t.backlog.stored(ops)
 	}
 	if t.publisher.aborted {
 		return

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 )
@@ -26,7 +27,7 @@ const (
 	EvictBacklog
 )
 
-// Quota bounds the backlog of each durable subscription.
+// Quota bounds the backlog of each durable subscription, and of each of Kafka's groups.
 type Quota struct {
 	Limit  int64 // bytes or seconds; 0: none
 	Action QuotaAction
@@ -108,14 +109,41 @@ func (b *BacklogMonitor) CheckQuotas(done func(error)) {
 	b.managed.EstimateSizes()
 	b.evictBySize(func(bySize error) {
 		b.evictByAge(func(byAge error) {
-			b.WithinQuotas(func(exceeded error) {
-				if exceeded != nil && b.running() && len(b.producers.byName) > 0 {
-					b.logger.Warn("producers closed", "reason", exceeded)
-					b.producers.closeAllAfterReceipts()
-				}
-				b.releaseGroups(func() { done(errors.Join(bySize, byAge)) })
+			b.releaseGroups(func() {
+				b.closeProducersIfExceeded(func() { done(errors.Join(bySize, byAge)) })
 			})
 		})
+	})
+}
+
+func (b *BacklogMonitor) closeProducersIfExceeded(done func()) {
+	b.WithinQuotas(func(exceeded error) {
+		if exceeded != nil && b.running() && len(b.producers.byName) > 0 {
+			b.logger.Warn("producers closed", "reason", exceeded)
+			b.producers.closeAllAfterReceipts()
+		}
+		done()
+	})
+}
+
+// stored checks a size quota that keeps producers out whenever a tenth of it has been stored. It is for topics that Kafka's
+// clients use. On others a burst may exceed the quota until the next periodic check, as Pulsar's applications expect.
+func (b *BacklogMonitor) stored(ops []managedledger.Op) {
+	q := b.rules.SizeQuota
+	if !q.blocks() || b.rules.QuotaCheck <= 0 || !b.managed.OffsetsInUse() {
+		return
+	}
+	for i := range ops {
+		b.unchecked += int64(len(ops[i].Payload.Data))
+	}
+	if b.checking || b.unchecked < q.Limit/10 {
+		return
+	}
+	b.checking, b.unchecked = true, 0
+	b.exec.PostFunc(func() {
+		if b.running() {
+			b.closeProducersIfExceeded(func() { b.checking = false })
+		}
 	})
 }
 

@@ -29,14 +29,12 @@ func (t *Topic) setUpKafkaReaders() {
 		End:   func() int64 { return t.offsets.tail.End },
 		Rules: func() kafkareaders.Rules { return t.opts.Backlog.ForKafka() },
 	})
+	t.kafka.Fetchers.SetHold(t.opts.Backlog.FetchHold)
 }
 
 // ForKafka returns what the rules let Kafka's readers keep.
 func (r *BacklogRules) ForKafka() kafkareaders.Rules {
-	if r.KafkaRetention {
-		return kafkareaders.Rules{Ignored: true}
-	}
-	rules := kafkareaders.Rules{MaxAge: max(0, r.TTL)}
+	rules := kafkareaders.Rules{Ignored: r.KafkaRetention, MaxAge: max(0, r.TTL)}
 	if age := time.Duration(r.AgeQuota.Limit) * time.Second; r.AgeQuota.evicts() && (rules.MaxAge == 0 || age < rules.MaxAge) {
 		rules.MaxAge = age
 	}
@@ -105,3 +103,6 @@ func (b *BacklogMonitor) releaseGroups(done func()) {
 	}
 	b.kafka.Release(done)
 }
+
+// measureGroups finds the sizes of the groups' backlogs, for the summary.
+func (t *Topic) measureGroups(done func(error)) { t.kafka.Measure(func() { done(nil) }) }

@@ -100,7 +100,7 @@ func (t *Topic) Enforce(done func(error)) {
 		return
 	}
 	b, uses := &t.backlog, t.usage.count
-	steps := []func(func(error)){b.expireSubscriptions, b.CheckQuotas, b.expireShares, t.Trim}
+	steps := []func(func(error)){b.expireSubscriptions, b.CheckQuotas, b.expireShares, t.Trim, t.measureGroups}
 	if b.rules.TTL > 0 {
 		steps = slices.Insert(steps, 1, b.checkTTL)
 	}

@@ -41,6 +41,7 @@ type world struct {
 	domain  string
 	apart   bool // subscriptions have a pool of their own, as in a broker
 	verify  txn.Verifier
+	groups  KafkaGroups
 }
 
 func inWorld(t *testing.T, fn func(w *world)) {
@@ -88,7 +89,7 @@ func (w *world) open() error {
 			Cache: cache,
 		},
 		LedgerOptions: w.ledgers, Options: w.options, Subscriptions: subscriptions, Names: w.names,
-		Unacked: w.unacked, Verify: w.verify,
+		Unacked: w.unacked, Verify: w.verify, Groups: w.groups,
 		Lost: func(_ *Topic, err error) { w.lost = append(w.lost, err) },
 	}
 	type result struct {

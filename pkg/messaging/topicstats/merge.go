@@ -208,7 +208,7 @@ func (st *Topic) AddSubscription(name string, s *Subscription) {
 		st.ConsumerCount += s.ConsumerCount
 		st.Index.merge(&s.Index)
 	}
-	if !s.IsDurable { // a reader retains no messages
+	if !s.IsDurable && !s.IsGroup { // a reader has no backlog
 		return
 	}
 	st.BacklogSize = max(st.BacklogSize, s.BacklogSize)

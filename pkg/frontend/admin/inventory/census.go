@@ -133,7 +133,7 @@ func closedPart(name string, summary *topic.Summary, groups []kafkareaders.Group
 		p.Subscriptions = append(p.Subscriptions, s)
 	}
 	for _, s := range closedGroups(groups, summary.Subscriptions) {
-		p.Figures.Backlog += s.Backlog
+		p.Figures.Backlog, p.Figures.BacklogBytes = p.Figures.Backlog+s.Backlog, max(p.Figures.BacklogBytes, s.BacklogBytes)
 		p.Subscriptions = append(p.Subscriptions, s)
 	}
 	return p
@@ -145,6 +145,10 @@ func closedGroups(groups []kafkareaders.GroupStats, subscriptions map[string]top
 	for _, g := range groups {
 		s := Subscription{
 			Name: g.ID, Type: typeKafka, Durable: true, Consumers: g.MemberCount, Backlog: g.Lag, BacklogAgeSeconds: -1, State: Empty,
+			BacklogBytes: max(0, g.BacklogBytes),
+		}
+		if !g.OldestStored.IsZero() {
+			s.BacklogAgeSeconds = int64(max(0, time.Since(g.OldestStored).Seconds()))
 		}
 		if _, taken := subscriptions[s.Name]; taken {
 			s.Name += topicstats.GroupSuffix

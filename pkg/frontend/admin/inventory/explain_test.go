@@ -75,7 +75,8 @@ func TestAKafkaGroupIsJudgedByItsCommits(t *testing.T) {
 		}, {141, 50, 16, "moving"},
 	} {
 		st := &topicstats.Topic{EndOffset: step.end, Subscriptions: map[string]*topicstats.Subscription{}}
-		groups := kafkareaders.GroupStatsOf([]kafkareaders.Group{{ID: "g", Offset: step.committed}}, 0, step.end, nil, true)
+		summary := kafkareaders.Summary{Claim: kafkareaders.Claim{Any: true}}
+		groups := summary.GroupStats([]kafkareaders.Group{{ID: "g", Offset: step.committed}}, step.end)
 		st.AddKafkaReaders(kafkareaders.Stats{Groups: groups}, topicstats.Options{})
 		if got := verdict(watch, st, time.Unix(1e9+step.second, 0)); !strings.HasPrefix(got, step.want) {
 			t.Errorf("%+v: %s", step, got)
