@@ -68,7 +68,7 @@ var layout = map[string]rules{
 			"protocol pulsarpb refusal replication schema schemabridge schemaid series serving subscription topic topicstats", true, true,
 	},
 	"broker/serving": {
-		"archive auth authz backlogcache catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch " +
+		"archive auth authz backlogcache catalog compaction entrycache entryformat executor groupoffsets jobs kafkabatch keyshared " +
 			"kafkaimport kafkareaders ledger ledgerlist lifecycle logerror managedledger metastore naming numbering offload " +
 			"offsetgap offsetlog ownership policy pulsarpb ratelimit refusal replication schema schemabridge series sharedlog " +
 			"sharepartition subscription tiering topic topicstats txn txnbuffer", true, true,
@@ -211,7 +211,7 @@ var layout = map[string]rules{
 	"messaging/refusal":     {"", false, false},
 	"messaging/subscription": {
 		"bounds cursor entryformat executor invariant kafkabatch keyshared ledger logerror managedledger murmur3 " +
-			"participant pendingack ratelimit refusal ring series sharepartition topicstats txn txnbuffer", false, false,
+			"participant pendingack ratelimit refusal ring series sharedbuf sharepartition topicstats txn txnbuffer", false, false,
 	},
 	"messaging/topicstats": {"cursor kafkareaders managedledger naming offsetgap replication series txn", false, false},
 	"messaging/topic": {

@@ -26,6 +26,9 @@ type Marker struct {
 	state     *subjects.State
 	subject   *subjects.Version // the newest
 	sharedLog any               // see Share
+
+	// Compacted is that of kafkabatch.Conversion.
+	Compacted bool
 }
 
 // NewMarker does not block.
@@ -49,9 +52,9 @@ func (m *Marker) Share(log any, others bool) {
 
 func (m *Marker) unmarked(entry []byte) []byte {
 	if m.sharedLog == nil {
-		return kafkabatch.AppendFetched(nil, entry)
+		return kafkabatch.Conversion{Compacted: m.Compacted}.AppendFetched(nil, entry)
 	}
-	return m.bridge.converted.Fetched(m.sharedLog, entry)
+	return m.bridge.converted.Fetched(m.sharedLog, entry, m.Compacted)
 }
 
 // Fetched is kafkabatch.AppendFetched with marks. It fails, rather than leave one out, while the metadata does not answer.
@@ -73,12 +76,13 @@ func (m *Marker) Fetched(ctx context.Context, entry []byte) (batch []byte, err e
 	if err := m.refresh(ctx); err != nil {
 		return nil, err
 	}
-	batch = kafkabatch.AppendMarked(nil, entry, func(value []byte) (prefix []byte) {
+	how := kafkabatch.Conversion{Compacted: m.Compacted, PrefixOf: func(value []byte) (prefix []byte) {
 		if err == nil {
 			prefix, err = m.prefixOf(ctx, number, value)
 		}
 		return prefix
-	})
+	}}
+	batch = how.AppendFetched(nil, entry)
 	return batch, err
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/keyshared"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
@@ -52,6 +53,9 @@ type MessagePosition struct {
 
 func (p MessagePosition) inTopic() topic.MessagePosition {
 	at := p.position()
+	if id := (ledger.Position{Entry: ledger.EntryID(p.Entry)}); keyshared.IsSplitID(id) {
+		_, p.BatchIndex, _ = keyshared.ParseSplitID(id)
+	}
 	if at != ledger.Latest {
 		at.Entry = min(at.Entry, math.MaxInt64/2) // so that the entries behind it can be counted
 	}
@@ -70,7 +74,7 @@ type StoredEntry struct {
 
 // ReadEntry reads one entry of a topic, acknowledged or not.
 func (m *Messages) ReadEntry(ctx context.Context, name naming.TopicName, ledgerID, entry int64) (StoredEntry, error) {
-	at := ledger.Position{Ledger: ledger.ID(ledgerID), Entry: ledger.EntryID(entry)}
+	at := keyshared.EntryOf(ledger.Position{Ledger: ledger.ID(ledgerID), Entry: ledger.EntryID(entry)})
 	var readable bool
 	var verdict txnbuffer.Verdict
 	payload, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func([]byte, error)) {
@@ -189,7 +193,8 @@ func (m *Messages) BytesAfter(ctx context.Context, name naming.TopicName, at Mes
 	})
 }
 
-// PositionOf translates an id: clients write -1:-1 for the earliest and the largest int64 twice for the latest message.
+// PositionOf translates an id: clients write -1:-1 for the earliest and the largest int64 twice for the latest message. A split id
+// gives the position of its batch.
 func PositionOf(l, e uint64) ledger.Position {
 	switch {
 	case l > math.MaxInt64:
@@ -197,5 +202,5 @@ func PositionOf(l, e uint64) ledger.Position {
 	case l == math.MaxInt64:
 		return ledger.Latest
 	}
-	return ledger.Position{Ledger: ledger.ID(l), Entry: max(ledger.NoEntry, ledger.EntryID(e))}
+	return keyshared.EntryOf(ledger.Position{Ledger: ledger.ID(l), Entry: max(ledger.NoEntry, ledger.EntryID(e))})
 }

@@ -63,6 +63,7 @@ type compactionBounds struct {
 	retention time.Duration   // see topic.Options.CompactedRetention
 	expired   ledger.Position // all up to it is older than that
 	keyless   bool            // messages without a key stay, whatever the broker's setting
+	kafka     bool            // Kafka's clients use the topic
 	excess    int64           // so many bytes of the oldest entries go
 }
 
@@ -75,6 +76,7 @@ func (lt *Loaded) compact(limit func() ledger.Position) error {
 	ts := lt.topics
 	bounds := compactionBounds{limit: limit(), retention: lt.Topic.CompactedRetention(), excess: lt.Topic.Compaction().Excess()}
 	bounds.keyless = lt.Topic.CompactsForKafka() // only Pulsar's producers can have written them, and have got no error
+	bounds.kafka = log.OffsetsInUse() || lt.Topic.CompactsForKafka()
 	if bounds.retention > 0 {
 		bounds.expired = log.CompactedAgo(bounds.retention)
 	}
@@ -107,6 +109,9 @@ func (lt *Loaded) compactInRounds(
 		keys := compaction.New(o.KeepKeyless || b.keyless, cmp.Or(o.keysPerRound, compaction.KeysPerRound))
 		if b.retention > 0 {
 			keys.RemoveStoredBefore(time.Now().Add(-b.retention).UnixMilli(), b.expired)
+		}
+		if b.kafka {
+			keys.SharedWithKafka()
 		}
 		keys.RemoveOldest(b.excess)
 		c := compactionRun{loaded: lt, keys: keys, lastIndex: -1, work: &work, offsets: offsetStamper{earlier: lt.Topic.Earlier()}}

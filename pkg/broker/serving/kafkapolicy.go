@@ -18,7 +18,7 @@ func (lt *Loaded) setKafkaOptions(o *topic.Options, p *policy.Policies) {
 	o.TombstoneRetention = k.Tombstones()
 	o.CompactionLag = policy.Duration(k.CompactionLagMillis, time.Millisecond)
 	o.CompactionDelay = policy.Duration(k.CompactionDelayMillis, time.Millisecond)
-	o.KafkaCompaction = k.NeedsKeys && p.CompactionThreshold != nil && *p.CompactionThreshold > 0
+	o.KafkaCompaction = p.CompactsForKafka()
 	o.KafkaOnlyDeletes = k.OnlyDeletes
 	o.Segment.Bytes = k.Number(policy.ConfigSegmentBytes, 0)
 	o.Segment.Age = policy.Duration(k.Number(policy.ConfigSegmentMs, 0), time.Millisecond)

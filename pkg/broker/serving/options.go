@@ -97,6 +97,7 @@ func New(
 		Subscriptions: executor.NewPool(executor.Options{Name: "subscription", Threads: o.ExecutorThreads}),
 		Names:         topic.NewNameSource(o.ClusterName + "-" + me.ID + "-" + me.Incarnation),
 		Unacked:       subscription.NewUnackedLimit(o.Topic.Subscriptions),
+		Scratch:       &topic.Scratch{},
 		Verify:        o.Verify,
 		Logger:        o.Logger,
 		Metrics:       topics,

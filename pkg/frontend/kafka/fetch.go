@@ -300,6 +300,7 @@ func (f *fetched) readOnce(ctx context.Context, p *fetchedPartition, room int) b
 	got := f.readEntries(p, room)
 	defer got.Release()
 	r.marker.Begin()
+	r.marker.Compacted = r.loaded.Policies().CompactsForKafka()
 	r.marker.Share(r.log, r.loaded.Topic.Fetchers().Several())
 	p.batches = slices.Grow(p.batches, len(got.Entries))
 	taken := 0

@@ -4,7 +4,10 @@ import (
 	"fmt"
 
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/messaging/keyshared"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/storage/ledger"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -22,6 +25,12 @@ func handleSeek(c *conn, cmd *pulsarpb.BaseCommand) error {
 	case req.MessageId == nil && req.MessagePublishTime == nil:
 		c.fail(request, fmt.Errorf("seek to nowhere: %w", refusal.ErrBadRequest))
 		return nil
+	case isSplitID(req.MessageId) && (k.topic.Type != subscription.KeyShared || c.dropsLowerIDsAfterSeek()):
+		c.fail(request, errSplitID)
+		if c.isGoClient() { // it has dropped its queue, and drops all further messages until it subscribes again
+			k.topic.Executor().PostFunc(k.topic.Disconnect)
+		}
+		return nil
 	}
 	t := k.topic
 	t.Executor().PostFunc(func() {
@@ -32,6 +41,15 @@ func handleSeek(c *conn, cmd *pulsarpb.BaseCommand) error {
 		}
 	})
 	return nil
+}
+
+// errSplitID refuses a position from which a client would skip messages: a split id is higher than the id of every entry in its
+// ledger.
+var errSplitID = fmt.Errorf("%w: this client cannot start at a message that Key_Shared has split off its batch; "+
+	"use the message's publish time, or reset the subscription by the REST API", refusal.ErrNotAllowed)
+
+func isSplitID(id *pulsarpb.MessageIdData) bool {
+	return keyshared.IsSplitID(ledger.Position{Entry: ledger.EntryID(id.GetEntryId())})
 }
 
 // seekDone answers a SEEK, after the consumers have been told that they are closed.

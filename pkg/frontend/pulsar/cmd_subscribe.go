@@ -33,6 +33,9 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	if err == nil {
 		err = ingress.CheckCount(len(c.consumers), c.server.opts.Limits.Consumers)
 	}
+	if err == nil && startsAtSplitID(req) {
+		err = errSplitID
+	}
 	if err != nil {
 		c.fail(req.GetRequestId(), err)
 		return nil
@@ -46,13 +49,14 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	c.consumers[id] = k
 	declared := schemaOf(req.Schema)
 	k.translation.translator = c.server.catalog.Schemas.Bridge.NewTranslator(name, declared, c.avroDecoder())
+	k.translation.base64Keys = c.expectsBase64Keys(req)
 	policy, ranges := keysOf(req)
 	c.server.topics.Subscribe(&serving.ConsumerRequest{
 		Request: subscription.Request{
 			Subscription: k.subscription, Type: subscription.Type(req.GetSubType()), Durable: req.GetDurable(),
 			Start: startOf(req), ConsumerID: id, ConsumerName: req.GetConsumerName(),
 			StartTime: startTimeOf(req), Properties: properties(req.SubscriptionProperties), Epoch: epochOf(req.ConsumerEpoch),
-			Keys: policy, KeyRanges: ranges, ReadCompacted: req.GetReadCompacted(),
+			Keys: policy, KeyRanges: ranges, ReadCompacted: req.GetReadCompacted(), WholeAcksOnly: !c.honoursAckSets(),
 			PriorityLevel: req.GetPriorityLevel(), Metadata: properties(req.Metadata),
 			Address: c.Remote, ClientVersion: c.clientVersion, Sink: &c.sink,
 		},
@@ -104,6 +108,12 @@ func startOf(req *pulsarpb.CommandSubscribe) ledger.Position {
 	return ledger.Latest
 }
 
+// startsAtSplitID reports a reader that would compare the ids of its messages with a split id. A Key_Shared consumer that is not
+// durable may name one when it reconnects.
+func startsAtSplitID(req *pulsarpb.CommandSubscribe) bool {
+	return !req.GetDurable() && req.GetSubType() != pulsarpb.CommandSubscribe_Key_Shared && isSplitID(req.GetStartMessageId())
+}
+
 // startTimeOf is the time in ms at which a reader with a rollback begins; 0 without one.
 func startTimeOf(req *pulsarpb.CommandSubscribe) int64 {
 	now := time.Now()
@@ -119,6 +129,7 @@ func (k *consumer) opened(admitted *serving.Consumer, err error) {
 	c, request := k.c, k.requestID
 	if admitted != nil {
 		k.admitted, k.loaded, k.topic = admitted, admitted.Loaded, admitted.InTopic
+		k.translation.base64Keys = k.loaded.Policies().KafkaKeysInBase64(k.translation.base64Keys)
 	}
 	c.warnOfSchema(k.topicName, err)
 	c.EndRequest()

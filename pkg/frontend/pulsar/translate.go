@@ -9,12 +9,14 @@ import (
 	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/storage/ledger"
+	"geminga/rpc/pulsarpb"
 )
 
 // translation takes Kafka's records for a consumer with a schema through a goroutine, since translating may wait for the
-// metadata. Whatever follows them waits too, and all counts as queued in the sink. Loop-owned.
+// metadata. It also puts their keys into Base64. Whatever follows them waits too, and all counts as queued in the sink. Loop-owned.
 type translation struct {
 	translator *schemabridge.Translator // nil: the consumer needs none
+	base64Keys bool
 	waiting    []delivery
 	running    bool
 }
@@ -25,7 +27,7 @@ const translateAgain = time.Second
 // holdForTranslation reports that the delivery will be written later.
 func (k *consumer) holdForTranslation(d *delivery) bool {
 	t := &k.translation
-	if t.translator == nil || !t.running && !t.mayChange(d) {
+	if t.translator == nil && !t.base64Keys || !t.running && !t.mayChange(d) {
 		return false
 	}
 	held := *d
@@ -62,7 +64,7 @@ func (k *consumer) translateWaiting() {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*metastore.Timeout)
 		defer cancel()
-		translated, err := t.translator.Translate(ctx, entries)
+		translated, err := t.translate(ctx, entries)
 		if err == nil {
 			c.Post(func() { k.writeTranslated(translated) })
 			return
@@ -70,6 +72,33 @@ func (k *consumer) translateWaiting() {
 		c.Warn(ingress.KindNotAdmitted, "messages wait for their schema", "topic", k.topicName.String(), "reason", err)
 		time.AfterFunc(translateAgain, func() { c.Post(k.translateWaiting) })
 	}()
+}
+
+// translate runs on a goroutine of its own. It returns the entries as the consumer is to get them.
+func (t *translation) translate(ctx context.Context, entries [][]byte) ([][]byte, error) {
+	if t.base64Keys {
+		for i := range entries {
+			entries[i] = kafkabatch.WithBase64Keys(entries[i])
+		}
+	}
+	if t.translator == nil {
+		return entries, nil
+	}
+	translated, err := t.translator.Translate(ctx, entries)
+	for i, entry := range translated {
+		if entry != nil {
+			entries[i] = entry
+		}
+	}
+	return entries, err
+}
+
+// expectsBase64Keys reports what may be a table view of Java's client, with a schema whose keys are separate from the values. It
+// knows a key by its text, and Java's producers send the keys of such a schema in Base64. A table view reads the compacted form
+// only if it was given the topic's full name.
+func (c *conn) expectsBase64Keys(req *pulsarpb.CommandSubscribe) bool {
+	return c.isJavaClient() && (req.GetReadCompacted() || !req.GetDurable()) && req.GetSchema().GetType() == pulsarpb.Schema_KeyValue &&
+		properties(req.GetSchema().GetProperties())["kv.encoding.type"] == "SEPARATED"
 }
 
 // writeTranslated takes the new data of the first deliveries that wait, or nil for one that keeps its own.

@@ -14,6 +14,7 @@ const KeysPerRound = 1_800_000
 // Compactor is one round of compaction.
 type Compactor struct {
 	keepKeyless     bool
+	kafka           bool // see SharedWithKafka
 	maxKeys         int
 	compactedUpTo   ledger.Position
 	tombstonesAfter ledger.Position
@@ -24,6 +25,7 @@ type Compactor struct {
 	latest          keyTable             // of the entries after compactedUpTo
 	lastChunks      map[digest]messageID // by chunkDigest
 	noted, judged   messageID            // the last entry of each pass
+	scratch         []byte
 
 	Removed     int64           // messages, by Keep so far
 	LastApplied ledger.Position // the last tombstone that is removed with its key, by Keep so far
@@ -64,10 +66,6 @@ func (c *Compactor) expired(e *entry, at ledger.Position, payload []byte) bool {
 	return entryformat.IsKafkaEntry(payload) && int64(e.meta.PublishTime) < c.storedSince
 }
 
-func (c *Compactor) digest(key []byte) digest {
-	return digest{maphash.Bytes(c.seeds[0], key), maphash.Bytes(c.seeds[1], key)}
-}
-
 // chunkDigest identifies the message that a chunk belongs to. Its uuid is not enough: that is the producer's name and a sequence
 // id, which restarts at 0 when the producer restarts.
 func (c *Compactor) chunkDigest(m *entryformat.Metadata) digest {
@@ -80,7 +78,7 @@ func (c *Compactor) Note(at ledger.Position, payload []byte) bool {
 	e, isNew := parseMetadata(payload), c.compactedUpTo.Less(at)
 	if isNew {
 		e.parseMessages(payload)
-		if c.latest.len > 0 && c.latest.len+len(e.messages) > c.maxKeys {
+		if c.latest.len > 0 && c.latest.len+len(e.messages)*c.namesEach() > c.maxKeys {
 			return false
 		}
 	}
@@ -91,9 +89,9 @@ func (c *Compactor) Note(at ledger.Position, payload []byte) bool {
 		}
 		c.lastChunks[c.chunkDigest(&e.meta)] = c.noted
 	}
-	for i, m := range e.messages {
-		if !m.removed && m.key != nil {
-			c.latest.set(c.digest(m.key), c.noted+messageID(i))
+	for i := range e.messages {
+		if m := &e.messages[i]; !m.removed && m.key != nil {
+			c.noteLatest(m, c.noted+messageID(i))
 		}
 	}
 	return true
@@ -149,12 +147,11 @@ func (c *Compactor) Keep(at ledger.Position, payload []byte) (Rest, error) {
 
 func (c *Compactor) keeps(m *message, at ledger.Position, id messageID) bool {
 	if m.key == nil {
-		return c.keepKeyless
+		return c.keepKeyless && !c.replaced(m, id)
 	}
 	if m.tombstone && !c.tombstonesAfter.Less(at) {
 		c.LastApplied = at
 		return false
 	}
-	latest := c.latest.get(c.digest(m.key))
-	return latest == 0 || latest == id
+	return !c.replaced(m, id)
 }

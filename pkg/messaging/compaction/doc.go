@@ -11,5 +11,6 @@
 // Messages keep their ids: one removed from a batch leaves an empty slot,
 // marked compacted_out. An entry that cannot be parsed, such as an encrypted batch, is kept whole.
 //
-// Kafka's records keep their offsets, and only a null value is a tombstone among them.
+// Kafka's records keep their offsets, and only a null value is a tombstone among them. keys.go says when the keys of the
+// two protocols are the same.
 package compaction

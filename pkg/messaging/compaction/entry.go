@@ -21,10 +21,13 @@ type entry struct {
 }
 
 type message struct {
-	key       []byte // nil: none
-	tombstone bool
-	removed   bool
-	bytes     []byte // in one of Pulsar's batches: size of the metadata, metadata, payload
+	key         []byte // nil: none
+	orderingKey []byte // likewise
+	keyBase64   bool
+	kafka       bool // it is one of Kafka's records
+	tombstone   bool
+	removed     bool
+	bytes       []byte // in one of Pulsar's batches: size of the metadata, metadata, payload
 }
 
 const sizeBytes = 4
@@ -44,7 +47,10 @@ func (e *entry) parseMessages(payload []byte) {
 	case isKafka:
 		e.messages = splitKafka(batch)
 	case !meta.Batch:
-		e.messages = []message{{key: meta.PartitionKey, tombstone: len(e.section.Body) == 0 || e.declaresEmpty()}}
+		e.messages = []message{{
+			key: meta.PartitionKey, orderingKey: meta.OrderingKey, keyBase64: meta.KeyBase64,
+			tombstone: len(e.section.Body) == 0 || e.declaresEmpty(),
+		}}
 	case !meta.Encrypted:
 		if body, err := entryformat.Decompress(meta.Compression, e.section.Body, meta.UncompressedSize); err == nil {
 			e.messages = split(body, int(meta.NumMessages))
@@ -61,7 +67,7 @@ func splitKafka(batch []byte) (messages []message) {
 	}
 	if kafkabatch.Records(batch, func(r kafkabatch.Record) {
 		fill(r.Index)
-		messages = append(messages, message{key: r.Key, tombstone: r.Value == nil})
+		messages = append(messages, message{key: r.Key, kafka: true, tombstone: r.Value == nil})
 	}) != nil {
 		return nil
 	}
@@ -94,6 +100,7 @@ func split(body []byte, n int) (messages []message) {
 			return nil
 		}
 		m := message{tombstone: end == head, removed: meta.GetCompactedOut(), bytes: body[:end]}
+		m.orderingKey, m.keyBase64 = meta.OrderingKey, meta.GetPartitionKeyB64Encoded()
 		if meta.PartitionKey != nil {
 			m.key = []byte(*meta.PartitionKey)
 		}

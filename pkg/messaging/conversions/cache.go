@@ -27,9 +27,10 @@ type Cache struct {
 
 // key has a checksum, because a compacted entry has the offsets of its original.
 type key struct {
-	log      any
-	offset   int64
-	checksum uint32
+	log       any
+	offset    int64
+	checksum  uint32
+	compacted bool
 }
 
 type item struct {
@@ -37,15 +38,17 @@ type item struct {
 	batch []byte
 }
 
-// Fetched is kafkabatch.AppendFetched for an entry of a log, which is any comparable value. The batch must not be changed.
-func (c *Cache) Fetched(log any, entry []byte) []byte {
+// Fetched is kafkabatch.AppendFetched for an entry of a log, which is any comparable value. See kafkabatch.Conversion for
+// compacted. The batch must not be changed.
+func (c *Cache) Fetched(log any, entry []byte, compacted bool) []byte {
+	how := kafkabatch.Conversion{Compacted: compacted}
 	first, _, numbered := kafkabatch.Offsets(entry)
 	if len(entry) < minEntry || !numbered {
-		return kafkabatch.AppendFetched(nil, entry)
+		return how.AppendFetched(nil, entry)
 	}
-	found := c.item(key{log, first, ledger.Checksum(entry)})
+	found := c.item(key{log, first, ledger.Checksum(entry), compacted})
 	found.once.Do(func() {
-		found.batch = kafkabatch.AppendFetched(nil, entry)
+		found.batch = how.AppendFetched(nil, entry)
 		c.count(itemBytes + cap(found.batch))
 	})
 	return found.batch

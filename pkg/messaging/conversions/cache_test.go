@@ -22,7 +22,7 @@ func TestOnlyTheSameEntryOfTheSameLogIsShared(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var c Cache
 		value := strings.Repeat("x", minEntry)
-		first := c.Fetched("log", entryAt(1, value))
+		first := c.Fetched("log", entryAt(1, value), false)
 		for _, next := range []struct {
 			log    string
 			entry  []byte
@@ -33,7 +33,7 @@ func TestOnlyTheSameEntryOfTheSameLogIsShared(t *testing.T) {
 			{"log", entryAt(2, value), false},
 			{"log", entryAt(1, strings.ToUpper(value)), false},
 		} {
-			got := c.Fetched(next.log, next.entry)
+			got := c.Fetched(next.log, next.entry, false)
 			if shared(got, first) != next.shared || !bytes.Equal(got, kafkabatch.AppendFetched(nil, next.entry)) {
 				t.Errorf("%s: shared %v, batch %q", next.log, shared(got, first), got)
 			}
@@ -45,11 +45,11 @@ func TestTheCacheForgetsWithTimeAndWithBytes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var c Cache
 		value := strings.Repeat("x", 1<<20)
-		first := c.Fetched(1, entryAt(0, value))
+		first := c.Fetched(1, entryAt(0, value), false)
 		for i := range int64(2 * generationBytes >> 20) {
-			c.Fetched(1, entryAt(1+i, value))
+			c.Fetched(1, entryAt(1+i, value), false)
 		}
-		if shared(first, c.Fetched(1, entryAt(0, value))) {
+		if shared(first, c.Fetched(1, entryAt(0, value), false)) {
 			t.Error("it holds more than two generations")
 		}
 		time.Sleep(2*generationTime + 1)

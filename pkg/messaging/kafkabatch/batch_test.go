@@ -315,10 +315,13 @@ func decodeEverything(t *testing.T, b []byte) {
 			entry := entryOf(batch)
 			pulsarMessages(t, ToPulsar(entry))
 			Timestamps(entry, 0, func(int64, int64) {})
+			splitAll(entry)
+			WithBase64Keys(ToPulsar(entry))
 			_, _ = Filter(entry, func(r Record) bool { return r.Key != nil })
 		}
 	}
 	entry := append(entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{Index: 1 << 40, HasIndex: true}), b...)
+	splitAll(entry)
 	if fetched := AppendFetched(nil, entry); fetched != nil {
 		if _, _, err := kafkatest.Read(fetched); err != nil {
 			t.Fatalf("%x: %v", b, err)

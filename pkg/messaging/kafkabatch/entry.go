@@ -114,18 +114,27 @@ func millis(t uint64) int64 { return int64(min(t, math.MaxInt64)) }
 
 // AppendFetched appends the batch that one of Kafka's consumers gets for an entry. It appends nothing for an entry without
 // offsets, for a marker of Pulsar's, and for a chunk that is part of a later record.
-func AppendFetched(dst, entry []byte) []byte { return AppendMarked(dst, entry, nil) }
+func AppendFetched(dst, entry []byte) []byte { return Conversion{}.AppendFetched(dst, entry) }
 
 // PrefixOf returns what is put in front of the value of one of Pulsar's messages.
 type PrefixOf func(value []byte) []byte
 
-// AppendMarked is AppendFetched for a topic whose records name their schema. prefixOf may be nil.
-func AppendMarked(dst, entry []byte, prefixOf PrefixOf) []byte {
+// Conversion says how a topic's consumers get Pulsar's messages.
+type Conversion struct {
+	// PrefixOf is set if the topic's records name their schema.
+	PrefixOf PrefixOf
+	// Compacted says that the topic has cleanup.policy=compact. An empty message with a key then deletes that key, and so becomes a
+	// tombstone. Only Pulsar's Java client can send a null value.
+	Compacted bool
+}
+
+// AppendFetched is the function of that name for such a topic.
+func (how Conversion) AppendFetched(dst, entry []byte) []byte {
 	if batch, ok := Stored(entry); ok {
 		return append(dst, batch...)
 	}
 	if info, ok := InfoOf(entry); ok {
-		return appendFromPulsar(dst, entry, info, prefixOf)
+		return appendFromPulsar(dst, entry, info, how)
 	}
 	return dst
 }

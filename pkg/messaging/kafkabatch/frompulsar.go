@@ -101,9 +101,9 @@ type batchBuilder struct {
 	out         []byte
 	header      Header
 	publishTime int64
-	record      []byte   // scratch
-	prefixOf    PrefixOf // may be nil
-	value       []byte   // scratch
+	record      []byte // scratch
+	how         Conversion
+	value       []byte // scratch
 }
 
 func (b *batchBuilder) add(index int32, m *pulsarMessage, value []byte) {
@@ -115,13 +115,13 @@ func (b *batchBuilder) add(index int32, m *pulsarMessage, value []byte) {
 		h.FirstTimestamp = timestamp
 	}
 	h.Records, h.MaxTimestamp = h.Records+1, max(h.MaxTimestamp, timestamp)
-	if m.nullValue {
+	if m.nullValue || b.how.Compacted && len(value) == 0 && m.key != nil {
 		value = nil
 	} else if value == nil {
 		value = []byte{}
 	}
-	if b.prefixOf != nil && value != nil && (Record{headers: m.headers}).Header(schemaid.ValueHeader) == nil {
-		if prefix := b.prefixOf(value); prefix != nil {
+	if b.how.PrefixOf != nil && value != nil && (Record{headers: m.headers}).Header(schemaid.ValueHeader) == nil {
+		if prefix := b.how.PrefixOf(value); prefix != nil {
 			b.value = append(append(b.value[:0], prefix...), value...)
 			value = b.value
 		}
@@ -169,15 +169,15 @@ func plainBody(meta *entryformat.Metadata, body []byte) ([]byte, error) {
 
 // appendFromPulsar appends the batch for an entry that InfoOf can read, or nothing for a marker and for a chunk that is part of a
 // later record.
-func appendFromPulsar(dst, entry []byte, info Info, prefixOf PrefixOf) []byte {
+func appendFromPulsar(dst, entry []byte, info Info, how Conversion) []byte {
 	var c chunk
 	if c.parse(entry) && c.meta.ChunkID < c.meta.Chunks-1 || c.meta.IsMarker {
 		return dst
 	}
-	out, err := appendConverted(dst, &c, info, prefixOf)
+	out, err := appendConverted(dst, &c, info, how)
 	if err != nil {
 		// A batch begins with a small number, which a deserializer would take for a mark. No schema has the id 0.
-		if _, looksMarked := schemaid.Find(nil, c.section.Body); looksMarked && prefixOf != nil {
+		if _, looksMarked := schemaid.Find(nil, c.section.Body); looksMarked && how.PrefixOf != nil {
 			c.section.Body = append(schemaid.Prefix(0, nil), c.section.Body...)
 		}
 		return appendUnconverted(dst, &c.section, info, err)
@@ -195,14 +195,14 @@ func newBatchBuilder(dst []byte, size int, info Info) batchBuilder {
 	}
 }
 
-func appendConverted(dst []byte, c *chunk, info Info, prefixOf PrefixOf) ([]byte, error) {
+func appendConverted(dst []byte, c *chunk, info Info, how Conversion) ([]byte, error) {
 	section, meta := &c.section, &c.meta
 	body, err := plainBody(meta, section.Body)
 	if err != nil {
 		return nil, err
 	}
 	b := newBatchBuilder(dst, len(body), info)
-	b.prefixOf = prefixOf
+	b.how = how
 	var whole pulsarMessage
 	switch {
 	case meta.Batch && b.addBatch(body):

@@ -44,26 +44,15 @@ func eachRecord(h *Header, body []byte, visit func(Record)) error {
 	previous := int64(-1)
 	for i := range h.Records {
 		all := reader{b: body}
-		in := reader{b: all.bytes()}
-		r := Record{encoded: body[:len(body)-len(all.b)]}
-		in.take(1) // attributes, of which there are none
-		r.Timestamp = h.FirstTimestamp + in.number()
-		index := in.number()
-		r.Index, r.Key, r.Value = int32(index), in.bytes(), in.bytes()
-		headers := in.number()
-		r.headers = in.b
-		for ; headers > 0 && in.bytes() != nil; headers-- {
-			in.bytes()
-		}
-		if in.bad || headers != 0 || len(in.b) > 0 {
+		var r Record
+		index, ok := r.parse(h, all.bytes())
+		if !ok {
 			return fmt.Errorf("%w: record %d is malformed", ErrInvalid, i)
 		}
 		if index <= previous || index > int64(h.LastOffsetDelta) {
 			return fmt.Errorf("%w: record %d has the offset delta %d", ErrInvalid, i, index)
 		}
-		if h.AppendTime {
-			r.Timestamp = h.MaxTimestamp
-		}
+		r.encoded = body[:len(body)-len(all.b)]
 		visit(r)
 		previous, body = index, all.b
 	}
@@ -71,6 +60,24 @@ func eachRecord(h *Header, body []byte, visit func(Record)) error {
 		return fmt.Errorf("%w: %d bytes follow the last record", ErrInvalid, len(body))
 	}
 	return nil
+}
+
+// parse reads a record without its length. It returns the offset delta, which may be too large for Index.
+func (r *Record) parse(h *Header, fields []byte) (index int64, ok bool) {
+	in := reader{b: fields}
+	in.take(1) // attributes, of which there are none
+	r.Timestamp = h.FirstTimestamp + in.number()
+	if h.AppendTime {
+		r.Timestamp = h.MaxTimestamp
+	}
+	index = in.number()
+	r.Index, r.Key, r.Value = int32(index), in.bytes(), in.bytes()
+	headers := in.number()
+	r.headers = in.b
+	for ; headers > 0 && in.bytes() != nil; headers-- {
+		in.bytes()
+	}
+	return index, !in.bad && headers == 0 && len(in.b) == 0
 }
 
 // reader reads the fields of records. After the first malformed one, bad is set and nothing is left.

@@ -40,8 +40,21 @@ func PulsarKey(key []byte) (text []byte, isBase64 bool) {
 // ToPulsar returns one of Kafka's entries as a batch of Pulsar's, in memory of its own. Other entries are returned as they are.
 func ToPulsar(entry []byte) []byte {
 	batch, ok := Stored(entry)
+	if !ok {
+		return entry
+	}
+	var f inflater
+	defer f.close()
+	records, err := f.inflate(HeaderOf(batch).Codec, batch[headerSize:], MaxInflated)
+	scratch := make([]byte, 0, len(records)+len(records)/4)
+	return toPulsar(entry, records, err, &scratch)
+}
+
+// toPulsar takes the inflated records of the entry's batch, or the reason why there are none.
+func toPulsar(entry, records []byte, err error, scratch *[]byte) []byte {
+	batch, _ := Stored(entry)
 	info, hasOffsets := InfoOf(entry)
-	if !ok || !hasOffsets {
+	if !hasOffsets {
 		return entry
 	}
 	newMetadata := func() *pulsarpb.MessageMetadata {
@@ -50,7 +63,10 @@ func ToPulsar(entry []byte) []byte {
 		}
 	}
 	meta := newMetadata()
-	body, err := pulsarBatch(batch, meta)
+	var body []byte
+	if err == nil {
+		body, err = pulsarBatch(batch, records, meta, scratch)
+	}
 	if err != nil {
 		meta, body = newMetadata(), batch
 		meta.Properties = []*pulsarpb.KeyValue{{Key: new(UnconvertedProperty), Value: new(err.Error())}}
@@ -77,10 +93,10 @@ func replicatedFrom(entry []byte) *string {
 }
 
 // pulsarBatch returns the body of the converted batch, and describes it in meta. The batch has the key of its first record.
-func pulsarBatch(batch []byte, meta *pulsarpb.MessageMetadata) ([]byte, error) {
+func pulsarBatch(batch, records []byte, meta *pulsarpb.MessageMetadata, scratch *[]byte) ([]byte, error) {
 	h := HeaderOf(batch)
-	body, next := make([]byte, 0, len(batch)+len(batch)/4), int32(0)
-	err := Records(batch, func(r Record) {
+	body, next := (*scratch)[:0], int32(0)
+	err := eachRecord(&h, records, func(r Record) {
 		if next == 0 && r.Key != nil {
 			key, isBase64 := PulsarKey(r.Key)
 			meta.PartitionKey, meta.PartitionKeyB64Encoded = new(string(key)), new(isBase64)
@@ -96,6 +112,7 @@ func pulsarBatch(batch []byte, meta *pulsarpb.MessageMetadata) ([]byte, error) {
 	if body = appendGaps(body, h.LastOffsetDelta+1-next); len(body) > entryformat.MaxUncompressedSize {
 		return nil, errTooLarge
 	}
+	*scratch = body
 	meta.NumMessagesInBatch, meta.UncompressedSize = new(h.LastOffsetDelta+1), new(uint32(len(body)))
 	switch {
 	case h.Codec == Gzip || h.Codec == Zstd || len(body) > compressAbove:
@@ -125,12 +142,12 @@ func appendMessage(dst []byte, r *Record, baseOffset int64) []byte {
 	f, start := &batchedFields, len(dst)
 	dst = append(dst, 0, 0, 0, 0)
 	dst = appendProperties(dst, r.headers)
-	if r.Key != nil {
-		key, isBase64 := PulsarKey(r.Key)
-		dst = appendBytes(dst, f.key, key)
-		if isBase64 {
-			dst = appendBytes(appendNumber(dst, f.keyBase64, 1), f.orderingKey, r.Key)
-		}
+	switch {
+	case r.Key == nil:
+	case utf8.Valid(r.Key):
+		dst = appendBytes(dst, f.key, r.Key)
+	default:
+		dst = appendBase64Key(dst, r.Key)
 	}
 	dst = appendNumber(appendNumber(dst, f.size, int64(len(r.Value))), sequenceID, baseOffset+int64(r.Index))
 	if r.Timestamp > 0 {

@@ -111,6 +111,22 @@ func (w *WaitingSet) Remove(p ledger.Position) (info ReplayInfo, ok bool) {
 	return page.items[i], true
 }
 
+// EachOfBatch visits, in order, the messages in the set that belong to a batch of size messages. visit must not change the set.
+func (w *WaitingSet) EachOfBatch(batch ledger.Position, size int32, visit func(id ledger.Position, info ReplayInfo)) {
+	for first := int32(0); first < size; first += waitPage {
+		page, _ := w.find(SplitID(batch, first, size))
+		if page == nil {
+			continue
+		}
+		for n, word := range page.present {
+			for ; word != 0; word &= word - 1 {
+				i := 64*n + bits.TrailingZeros64(word)
+				visit(SplitID(batch, first+int32(i), size), page.items[i])
+			}
+		}
+	}
+}
+
 // Clear empties the set.
 func (w *WaitingSet) Clear() { *w = WaitingSet{} }
 

@@ -27,7 +27,10 @@ type Compaction struct {
 	result   ledgerlist.Compacted
 	// firstLedger is Offsets.FirstLedger.
 	firstLedger ledger.ID
+	times       ledgerlist.Marks // for Compacted.Times
 }
+
+const maxCompactedTimes = 64
 
 var errCompactionDropped = errors.New("the compacted ledger was dropped meanwhile")
 
@@ -166,9 +169,25 @@ func (c *Compaction) Append(kept []sharedlog.CompactedEntry, done func(error)) {
 		payloads[i].Data = kept[i].Encode()
 		r.Entries, r.Bytes, r.Last = r.Entries+1, r.Bytes+int64(len(payloads[i].Data)), kept[i].Position
 	}
+	c.noteTimes(kept)
 	c.m.env.Bookies.Append(r.Ref(), c.m.env.Epoch, first, payloads, &compactionAppend{
 		last: ledger.EntryID(r.Entries - 1), done: done,
 	})
+}
+
+func (c *Compaction) noteTimes(kept []sharedlog.CompactedEntry) {
+	if c.m.env.TimeOf == nil {
+		return
+	}
+	var latest int64
+	if n := len(c.times); n > 0 {
+		latest = c.times[n-1].Value
+	}
+	for i := range kept {
+		latest = max(latest, c.m.env.TimeOf(kept[i].Payload.Data))
+	}
+	c.times = c.times.Thin(maxCompactedTimes, func(m ledgerlist.Mark) int64 { return latest - m.Value })
+	c.times = append(c.times, ledgerlist.Mark{At: c.result.Last, Value: latest})
 }
 
 type compactionAppend struct {
@@ -187,7 +206,7 @@ func (a *compactionAppend) Appended(_ ledger.Ref, last ledger.EntryID, err error
 // Commit makes what was appended the compacted ledger.
 func (c *Compaction) Commit(lastIndex int32, done func(error)) {
 	m, r := c.m, c.result
-	r.LastIndex = lastIndex
+	r.LastIndex, r.Times = lastIndex, c.times.Encode()
 	c.post(func() {
 		err := errCompactionDropped
 		m.list.change(func(info *ledgerlist.Info) {

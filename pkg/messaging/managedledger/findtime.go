@@ -1,16 +1,18 @@
 package managedledger
 
 import (
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
 )
 
 // TimeQuery asks for the first entry whose time is Time or later. Times are not negative, and need not ascend.
 type TimeQuery struct {
 	Time int64
-	// In a log of more than Exact entries, the search may skip an entry if a later one is before Time-Disorder.
-	Exact, Disorder int64
-	TimeOf          func(payload []byte) int64 // must agree with Op.Time
+	// Compacted says that the entries count too which are trimmed from the log, and which the compacted ledger still has.
+	Compacted bool
+	TimeOf    func(payload []byte) int64 // must agree with Op.Time
 }
 
 // FindTime gives done the entry, or the position after the log's last one. The time index saves reads and never changes the
@@ -19,7 +21,7 @@ func (m *ManagedLedger) FindTime(q TimeQuery, done func(ledger.Position, error))
 	m.assertCurrent()
 	m.times.sealTail(0)
 	f := &timeSearch{TimeQuery: q, m: m, last: m.LastConfirmed(), done: done}
-	f.bisect(m.First(), f.last, q.Time-q.Disorder, q.Exact, f.searchFrom)
+	f.searchFrom(m.First())
 }
 
 type timeSearch struct {
@@ -62,7 +64,7 @@ func (f *timeSearch) searchFrom(p ledger.Position) {
 	}
 	switch {
 	case f.last.Less(p):
-		f.done(p, nil)
+		f.searchCompacted(p)
 	case len(spans) == 0:
 		f.read(p, f.last)
 	case p.Less(spans[0].first):
@@ -92,11 +94,77 @@ func (f *timeSearch) read(first, last ledger.Position) {
 	}, func() {
 		f.m.times.addSpan(seen)
 		if found {
-			f.done(seen.last, nil)
+			f.searchCompacted(seen.last)
 			return
 		}
 		f.searchFrom(last.Following())
 	})
+}
+
+// searchCompacted ends the search with inLog, unless an earlier entry is left only in the compacted ledger. It comes last, so that
+// it also sees what was trimmed while the log was searched.
+func (f *timeSearch) searchCompacted(inLog ledger.Position) {
+	c, from, before := f.m.Compacted(), ledger.Earliest, ledger.MinPosition(inLog, f.m.First())
+	if c == nil || !f.Compacted {
+		f.done(inLog, nil)
+		return
+	}
+	for _, mark := range ledgerlist.DecodeMarks(c.Times) {
+		if mark.Value < f.Time {
+			from = mark.At.Following()
+		}
+	}
+	if c.Entries == 0 || c.Last.Less(from) || !ledger.MaxPosition(from, c.First).Less(before) {
+		f.done(inLog, nil)
+		return
+	}
+	f.m.shared.SearchCompacted(c, from, 0, c.Entries-1, func(index int64, err error) {
+		f.m.env.Executor.PostFunc(func() {
+			if !f.failedInCompacted(c, inLog, err) {
+				f.readCompacted(c, index, before, inLog)
+			}
+		})
+	})
+}
+
+// readCompacted looks at the entries of the compacted ledger from an index on, as far as they lie before a position.
+func (f *timeSearch) readCompacted(c *ledgerlist.Compacted, index int64, before, inLog ledger.Position) {
+	limits := ledger.Limits{Entries: int(min(1000, c.Entries-index)), Bytes: 1 << 20}
+	f.m.shared.ReadCompacted(c, index, limits, func(kept []sharedlog.CompactedEntry, err error) {
+		f.m.env.Executor.PostFunc(func() {
+			found, passed := inLog, index+int64(len(kept)) == c.Entries
+			for _, k := range kept {
+				if !k.Position.Less(before) {
+					passed = true
+				} else if found == inLog && f.TimeOf(k.Payload.Data) >= f.Time {
+					found = k.Position
+				}
+				k.Payload.Release()
+			}
+			switch {
+			case f.failedInCompacted(c, inLog, err):
+			case passed || found != inLog:
+				f.done(found, nil)
+			default:
+				f.readCompacted(c, index+int64(len(kept)), before, inLog)
+			}
+		})
+	})
+}
+
+// failedInCompacted ends the search after an error, or begins its last part again if the compacted ledger has been replaced.
+func (f *timeSearch) failedInCompacted(c *ledgerlist.Compacted, inLog ledger.Position, err error) bool {
+	switch {
+	case f.m.state != stateOpen:
+		f.done(ledger.Position{}, logerror.ErrClosed)
+	case err == nil:
+		return false
+	case f.m.Compacted() != c:
+		f.searchCompacted(inLog)
+	default:
+		f.done(ledger.Position{}, err)
+	}
+	return true
 }
 
 // scan ends the search if a read fails or the managed ledger closes.

@@ -37,7 +37,7 @@ func TestFindTime(t *testing.T) {
 		}
 		find := func(what string, at int64, most int) {
 			read, found := 0, make(chan ledger.Position, 1)
-			q := managedledger.TimeQuery{Time: at, Exact: 100, Disorder: 600_000, TimeOf: func(b []byte) int64 {
+			q := managedledger.TimeQuery{Time: at, TimeOf: func(b []byte) int64 {
 				read++
 				return int64(binary.BigEndian.Uint64(b))
 			}}

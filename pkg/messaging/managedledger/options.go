@@ -29,8 +29,10 @@ type Env struct {
 	Paused func() bool
 	// FirstOffset returns that of an entry, for a log with offsets. Any goroutine.
 	FirstOffset func(payload []byte) int64
-	Logger      *slog.Logger // nil: discarded
-	Metrics     *Metrics     // nil: not measured
+	// TimeOf returns the Op.Time of an entry, for the time index of the compacted ledger. Any goroutine. nil: that has no index.
+	TimeOf  func(payload []byte) int64
+	Logger  *slog.Logger // nil: discarded
+	Metrics *Metrics     // nil: not measured
 }
 
 func (e *Env) ensureDefaults() {

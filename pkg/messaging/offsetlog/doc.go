@@ -13,7 +13,7 @@
 // compacted ledger only what lies before that.
 //
 // Every entry also carries the largest timestamp up to it. That ascends even if timestamps do not, so a search by time bisects
-// too.
+// too. Entries from before Kafka's clients used the topic may lack the event times of Pulsar's messages: see timeIndex.
 //
 // A request works on one managedledger.View. If what it reads is trimmed or compacted meanwhile, it begins again with a new one.
 // Callbacks run inline if the answer is at hand, and otherwise on the Log's executor, which is not the topic's.

@@ -50,6 +50,7 @@ type Log struct {
 	readers atomic.Pointer[ReadersBetween]
 	source  atomic.Uint32
 	trimmed atomic.Pointer[trimmedCount]
+	times   timeIndex
 
 	mu      sync.Mutex // guards the three below
 	tail    Tail
@@ -77,6 +78,7 @@ func New(m *managedledger.ManagedLedger, exec *executor.Executor, tail Tail) (*L
 	l := &Log{managed: m, exec: exec, firstLedger: stored.FirstLedger, gaps: m.Gaps(), tail: tail}
 	l.sameTopic = m.Restored() != nil && !m.Restored().Renamed
 	l.SetStart(stored.Start)
+	l.times.decode(stored.Checkpoint.Times)
 	if stored.Numbered {
 		l.firstLedger = 0
 	}

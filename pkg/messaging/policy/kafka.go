@@ -71,3 +71,28 @@ func (k *KafkaTopic) Tombstones() time.Duration {
 	}
 	return max(1, Duration(max(0, *k.TombstoneMillis), time.Millisecond))
 }
+
+// CompactsForKafka reports that the policies in force have cleanup.policy=compact.
+func (p *Policies) CompactsForKafka() bool {
+	return p.Kafka != nil && p.Kafka.NeedsKeys && p.CompactionThreshold != nil && *p.CompactionThreshold > 0
+}
+
+// ConfigKeyEncoding is a topic config of our own. It says how Pulsar's consumers get the keys of Kafka's records.
+const ConfigKeyEncoding = "geminga.pulsar.key.encoding"
+
+// The values of ConfigKeyEncoding. A key that is not UTF-8 is in Base64 with each of them.
+const (
+	KeysAuto   = "auto"
+	KeysBase64 = "base64"
+	KeysText   = "text"
+)
+
+// KafkaKeysInBase64 reports that one of Pulsar's consumers gets all keys of Kafka's records in Base64. expected says that it
+// would by default.
+func (p *Policies) KafkaKeysInBase64(expected bool) bool {
+	if p.Kafka == nil {
+		return expected
+	}
+	encoding := p.Kafka.Configs[ConfigKeyEncoding]
+	return encoding == KeysBase64 || encoding != KeysText && expected
+}

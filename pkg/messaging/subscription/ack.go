@@ -2,8 +2,10 @@ package subscription
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"geminga/pkg/messaging/keyshared"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
@@ -21,7 +23,7 @@ const (
 // AckRequest acknowledges entries, or messages of batches.
 type AckRequest struct {
 	Type      AckType
-	Positions []ledger.Position
+	Positions []ledger.Position // of entries; an individual acknowledgement may also have split ids
 	// AckSets, if not nil, has an element for each position: nil for the whole entry, else the messages of the batch
 	// that are not acknowledged as set bits.
 	AckSets [][]int64
@@ -51,6 +53,10 @@ func (r *AckRequest) answer(err error) {
 func (c *Consumer) Ack(r AckRequest) {
 	s := c.sub
 	s.exec.AssertCurrent()
+	split := slices.ContainsFunc(r.Positions, keyshared.IsSplitID)
+	if split && r.Type == AckIndividual {
+		s.joiner.join(s, &r)
+	}
 	switch {
 	case s.ended || c.closed: // after a seek it would acknowledge what is to be delivered again
 		r.answer(fmt.Errorf("acknowledge on %q: %w", s.name, refusal.ErrConsumerClosed))
@@ -64,6 +70,9 @@ func (c *Consumer) Ack(r AckRequest) {
 		return
 	case !s.dispatcher.singleActive():
 		r.answer(fmt.Errorf("cumulative acknowledgement on a %s subscription: %w", s.dispatcher.kind, refusal.ErrNotAllowed))
+		return
+	case split:
+		r.answer(fmt.Errorf("cumulative acknowledgement of an id from a Key_Shared subscription: %w", refusal.ErrNotAllowed))
 		return
 	case len(r.Positions) != 1:
 		r.answer(fmt.Errorf("cumulative acknowledgement of %d positions: %w", len(r.Positions), refusal.ErrBadRequest))
@@ -114,6 +123,9 @@ func (s *Subscription) ackIndividual(c *Consumer, r *AckRequest) {
 // ackPart acknowledges messages of a batch. It reports whether unacknowledged ones are left, and by how many messages the
 // consumer's unacknowledged count fell.
 func (s *Subscription) ackPart(c *Consumer, p ledger.Position, set ackSet) (left bool, n int64, err error) {
+	if b := s.dispatcher.mixedAt(p); b != nil {
+		return s.ackPartOfMixed(c, b, set)
+	}
 	switch {
 	case s.cursor.IsDeleted(p): // any other counts, even if not delivered here: the previous owner may have delivered it
 		return true, 0, nil
@@ -175,12 +187,16 @@ func (d *dispatcher) removeAcked(c *Consumer, p ledger.Position) int64 {
 		d.replay.remove(p)
 		return 1
 	}
+	if b := d.mixedAt(p); b != nil {
+		return d.removeMixed(c, b)
+	}
 	owner, e, ok := c, pendingEntry{}, false
 	if c != nil {
 		e, ok = c.pending.remove(p)
 	}
 	if !ok {
 		if owner, e = d.ownerOf(c, p); owner == nil { // it may wait for redelivery
+			d.redeliveries.advance(keyshared.EntryOf(p)) // or be in a read, if an earlier owner of the topic has delivered it
 			d.replay.remove(p)
 			if d.keys != nil {
 				d.keys.remove(p)

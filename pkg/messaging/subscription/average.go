@@ -14,12 +14,12 @@ type messagesPerEntry struct {
 
 func newMessagesPerEntry() messagesPerEntry { return messagesPerEntry{value: averageStart} }
 
-// sample adds one delivery. The first replaces the start value.
-func (a *messagesPerEntry) sample(messages, entries int) {
-	if entries == 0 {
+// sample adds one delivery. The first replaces the start value. A message that is split off a batch is a fraction of an entry.
+func (a *messagesPerEntry) sample(messages int, entries float64) {
+	if entries <= 0 {
 		return
 	}
-	now := float64(messages) / float64(entries)
+	now := float64(messages) / entries
 	if !a.primed || a.value < 1 {
 		a.value, a.primed = now, true
 		return

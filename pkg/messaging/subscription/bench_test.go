@@ -2,7 +2,9 @@ package subscription
 
 import (
 	"fmt"
+	"syscall"
 	"testing"
+	"time"
 
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
@@ -18,10 +20,46 @@ func BenchmarkDispatch(b *testing.B) {
 			if kind == Exclusive && n > 1 {
 				continue
 			}
-			b.Run(fmt.Sprintf("type=%s/consumers=%d/batch=100", kind, n), func(b *testing.B) { benchmarkDispatch(b, kind, n, fewKeys) })
+			b.Run(fmt.Sprintf("type=%s/consumers=%d/batch=100", kind, n), func(b *testing.B) {
+				benchmarkDispatch(b, kind, n, singleMessages(b, fewKeys), 1)
+			})
 		}
 	}
-	b.Run("type=Key_Shared/consumers=20/batch=100/keys=10000", func(b *testing.B) { benchmarkDispatch(b, KeyShared, 20, 10_000) })
+	b.Run("type=Key_Shared/consumers=20/batch=100/keys=10000", func(b *testing.B) {
+		benchmarkDispatch(b, KeyShared, 20, singleMessages(b, 10_000), 1)
+	})
+}
+
+// BenchmarkKeySharedBatches is BenchmarkDispatch for entries of batchSize messages.
+func BenchmarkKeySharedBatches(b *testing.B) {
+	for _, kind := range batchKinds {
+		for _, keys := range []int{1, 20} {
+			b.Run(fmt.Sprintf("batch=%s/keys=%d", kind, keys), func(b *testing.B) {
+				benchmarkDispatch(b, KeyShared, 3, batches(b, kind, keys), batchSize)
+			})
+		}
+	}
+}
+
+const batchSize = 100
+
+func singleMessages(t testing.TB, keys int) (entries [][]byte) {
+	for i := range keys {
+		entries = append(entries, entrytest.Keyed(t, fmt.Sprint("key", i), 1, 0))
+	}
+	return entries
+}
+
+// batches returns entries that have so many keys each.
+func batches(t testing.TB, kind batchKind, keys int) (entries [][]byte) {
+	for i := range 20 {
+		var messages []entrytest.Message
+		for j := range batchSize {
+			messages = append(messages, entrytest.Message{Key: fmt.Sprint("key", i+j%keys), Value: fmt.Sprintf("%0128d", i*j*7919)})
+		}
+		entries = append(entries, kind.encode(t, 0, messages))
+	}
+	return entries
 }
 
 // ackingSink acknowledges what it is given, later.
@@ -35,35 +73,41 @@ func (s *ackingSink) Deliver(c *Consumer, ds []Delivery) {
 	s.c = c
 	for i := range ds {
 		s.ps = append(s.ps, ds[i].Entry.Position)
+		ds[i].Entry.Payload.Release()
 	}
 }
 
-func benchmarkDispatch(b *testing.B, kind Type, consumers, keys int) {
+func benchmarkDispatch(b *testing.B, kind Type, consumers int, entries [][]byte, messagesEach int) {
 	exec := executor.New("bench")
 	defer exec.Close()
 	done := make(chan struct{})
 	exec.PostFunc(func() {
 		defer close(done)
-		run := dispatchRound(b, exec, kind, consumers, keys)
+		run := dispatchRound(exec, kind, consumers, entries, messagesEach)
 		for range 100 {
 			run()
 		}
 		b.ReportAllocs()
+		before := cpuTime()
 		for b.Loop() {
 			run()
 		}
-		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/roundSize, "ns/msg")
+		b.ReportMetric(float64(cpuTime()-before)/float64(b.N*roundSize*messagesEach), "cpu-ns/msg")
 	})
 	<-done
 }
 
+// cpuTime is that of the process. Other processes disturb it less than the clock.
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it cannot fail for the process itself
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
 // dispatchRound returns a function that lets a subscription deliver a round of entries and acknowledges them.
-func dispatchRound(b testing.TB, exec *executor.Executor, kind Type, consumers, keys int) func() {
+func dispatchRound(exec *executor.Executor, kind Type, consumers int, entries [][]byte, messagesEach int) func() {
 	const size = roundSize
-	f := &endlessCursor{entries: make([]ledger.Entry, size)}
-	for i := range keys {
-		f.payloads = append(f.payloads, entrytest.Keyed(b, fmt.Sprint("key", i), 1, 0))
-	}
+	f := &endlessCursor{entries: make([]ledger.Entry, size), payloads: entries}
 	s := newTestSubscription(exec, Options{ActiveConsumerFailoverDelay: -1}, newFakeCursor())
 	s.setCursor(f)
 	s.lastConfirmed = func() ledger.Position { return ledger.Position{Ledger: 1, Entry: ledger.EntryID(f.end)} }
@@ -76,7 +120,7 @@ func dispatchRound(b testing.TB, exec *executor.Executor, kind Type, consumers, 
 	}
 	return func() {
 		for _, c := range cs {
-			c.Flow(size)
+			c.Flow(uint32(size * messagesEach))
 		}
 		f.end += size
 		f.wake()
@@ -102,7 +146,7 @@ func TestDispatchAllocatesNothing(t *testing.T) {
 			if kind == Exclusive {
 				consumers = 1
 			}
-			run := dispatchRound(t, exec, kind, consumers, fewKeys)
+			run := dispatchRound(exec, kind, consumers, singleMessages(t, fewKeys), 1)
 			for range 100 {
 				run()
 			}
@@ -112,6 +156,29 @@ func TestDispatchAllocatesNothing(t *testing.T) {
 			t.Errorf("%s: %.1f allocations per %d messages", kind, n, roundSize)
 		}
 		exec.Close()
+	}
+}
+
+// Looking into a batch allocates nothing, and neither does splitting it. Only converting a whole batch of Kafka's does.
+func TestKeySharedAllocatesNothingForBatches(t *testing.T) {
+	if invariant.Enabled {
+		t.Skip("checks of invariants allocate")
+	}
+	for _, kind := range batchKinds {
+		for _, keys := range []int{1, 20} {
+			if keys == 1 && kind.kafka {
+				continue
+			}
+			onExecutor(t, func(exec *executor.Executor) {
+				run := dispatchRound(exec, KeyShared, 3, batches(t, kind, keys), batchSize)
+				for range 5 {
+					run()
+				}
+				if n := testing.AllocsPerRun(10, run); n > roundSize/4 { // a garbage collection empties the pools
+					t.Errorf("%s with %d keys: %.1f allocations per %d batches", kind, keys, n, roundSize)
+				}
+			})
+		}
 	}
 }
 
@@ -154,6 +221,10 @@ func (f *endlessCursor) wake() {
 }
 
 func (f *endlessCursor) Delete(_ []ledger.Position, done func(error)) { finish(done) }
+
+func (f *endlessCursor) DeleteBatchIndexes(_ ledger.Position, unacked []int64) ([]int64, error) {
+	return unacked, nil
+}
 
 func (f *endlessCursor) IsDeleted(ledger.Position) bool { return false }
 

@@ -2,6 +2,7 @@ package subscription
 
 import (
 	"geminga/pkg/messaging/keyshared"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/invariant"
 )
 
@@ -58,9 +59,11 @@ func (k *keyDispatcher) check(cs []*Consumer) {
 			if k.policy.OutOfOrder {
 				continue
 			}
-			state, ok := held[e.hash]
-			invariant.Assert(!ok || state.Holder == c, "hash %d is unacknowledged at two consumers", e.hash)
-			held[e.hash] = hashHolding{Holder: c, Pending: state.Pending + 1}
+			for _, h := range k.heldBy(p, e) {
+				state, ok := held[h]
+				invariant.Assert(!ok || state.Holder == c, "hash %d is unacknowledged at two consumers", h)
+				held[h] = hashHolding{Holder: c, Pending: state.Pending + 1}
+			}
 		}
 	}
 	holders, sum := 0, 0
@@ -83,4 +86,21 @@ func (k *keyDispatcher) check(cs []*Consumer) {
 	})
 	invariant.Assert(len(held) == holders, "%d hashes have holders, %d are known", len(held), holders)
 	invariant.Assert(sum == k.waiting.Len() && k.waiting.Check(), "%d entries wait, queues have %d", k.waiting.Len(), sum)
+}
+
+// heldBy returns the hashes that a pending entry holds.
+func (k *keyDispatcher) heldBy(p ledger.Position, e pendingEntry) (hashes []keyshared.Hash) {
+	b := k.mixed.get(keyshared.EntryOf(p))
+	if keyshared.IsSplitID(p) {
+		_, index, _ := keyshared.ParseSplitID(p)
+		invariant.Assert(b != nil && !b.whole() && b.unacked.has(index), "message %v is pending, and its batch does not know", p)
+	}
+	if b == nil || b.at != p {
+		return []keyshared.Hash{e.hash}
+	}
+	invariant.Assert(b.whole(), "%v is pending as a whole and is split", p)
+	for i := range b.unacked.without(nil) {
+		hashes = append(hashes, b.hashes[i])
+	}
+	return hashes
 }

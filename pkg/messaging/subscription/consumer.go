@@ -3,6 +3,7 @@ package subscription
 import (
 	"time"
 
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/ring"
 )
@@ -26,6 +27,7 @@ type Consumer struct {
 	confirmed     bool // its SUBSCRIBE was answered
 	notifiedEnd   bool // it was sent REACHED_END_OF_TOPIC
 	readCompacted bool
+	wholeAcksOnly bool       // see Request.WholeAcksOnly
 	epoch         *uint64    // never changed, only replaced
 	filter        *keyFilter // nil: it takes every entry
 
@@ -41,6 +43,7 @@ type Consumer struct {
 	blocked   bool                  // by maxUnackedMessagesPerConsumer
 	lastTurn  int64                 // Shared: see roundRobin
 	keyQueues ring.Queue[*keyQueue] // Key_Shared: queues whose entries it could be given
+	splitFrom ledger.Position       // Key_Shared: no mixed batch before this one has a waiting message in those queues
 
 	notified     activeNotice // Failover
 	ringDistance int32        // Failover
@@ -48,6 +51,7 @@ type Consumer struct {
 	out       []Delivery // the next batch
 	outMsgs   int
 	outChunks int64
+	outExcess float64 // by how much len(out) exceeds the stored entries that it stands for
 
 	counts consumerCounters
 }
@@ -57,7 +61,7 @@ func newConsumer(s *Subscription, r *Request) *Consumer {
 		ID: r.ConsumerID, Name: r.ConsumerName, Type: r.Type, PriorityLevel: r.PriorityLevel, Metadata: r.Metadata,
 		Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), Sink: r.Sink,
 		sub: s, dispatcher: &s.dispatcher, perEntry: newMessagesPerEntry(), epoch: r.Epoch, filter: newKeyFilter(r),
-		readCompacted: r.ReadCompacted,
+		readCompacted: r.ReadCompacted, wholeAcksOnly: r.WholeAcksOnly,
 	}
 	if c.Name == "" {
 		c.Name = s.env.NewName()
@@ -125,6 +129,14 @@ func (c *Consumer) Close(done func(error)) {
 	c.sub.remove(c)
 	if done != nil {
 		done(nil)
+	}
+}
+
+// Disconnect is Close that tells the client to subscribe again.
+func (c *Consumer) Disconnect() {
+	if !c.closed {
+		c.Close(nil)
+		c.Sink.CloseConsumer(c.ID)
 	}
 }
 

@@ -32,12 +32,14 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 			e.Payload.Release()
 			continue
 		}
-		d.convertKafkaEntry(e)
-		var info entryInfo
-		if info, known = knownInfo(known, e.Position); info.messages == 0 {
-			info = d.inspect(e.Payload.Data)
+		var waited []replayEntry
+		waited, known = cutReplayed(known, e.Position)
+		if len(waited) > 0 && waited[0].at != e.Position {
+			d.replayMixed(e, waited)
+			continue
 		}
-		if d.txns != nil && d.txns.withholds(e.Position, info) {
+		info := d.prepare(e, waited)
+		if d.withholds(e.Position, info) {
 			e.Payload.Release()
 			continue
 		}
@@ -54,6 +56,7 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 		}
 		d.route(e, info)
 	}
+	d.returnUnpacker()
 	d.acknowledgeHidden()
 	d.announceReplays()
 	if !replayed {
@@ -77,14 +80,44 @@ func (d *dispatcher) acknowledgeHidden() {
 	}
 }
 
-// convertKafkaEntry leaves other entries as they are, and all that go to a replicator.
-func (d *dispatcher) convertKafkaEntry(e *ledger.Entry) {
-	if d.replicator || !entryformat.IsKafkaEntry(e.Payload.Data) {
-		return
+// withholds is txnAcks.withholds, except for a mixed batch, whose messages are withheld one by one.
+func (d *dispatcher) withholds(p ledger.Position, info entryInfo) bool {
+	return d.txns != nil && !info.mixed && d.txns.withholds(p, info)
+}
+
+// prepare inspects an entry, unless enough is remembered of it. It converts one of Kafka's, unless that goes to a replicator or
+// is a mixed batch, whose messages may be converted one by one.
+func (d *dispatcher) prepare(e *ledger.Entry, remembered []replayEntry) (info entryInfo) {
+	converts := !d.replicator && entryformat.IsKafkaEntry(e.Payload.Data)
+	switch {
+	case len(remembered) > 0 && remembered[0].Messages > 0:
+		info = entryInfo{messages: remembered[0].Messages, hash: remembered[0].Hash}
+	case converts && !d.splitsBatches():
+		replacePayload(e, kafkabatch.ToPulsar(e.Payload.Data))
+		return d.inspect(e.Payload.Data)
+	default:
+		info = d.inspect(e.Payload.Data)
+		info.mixed = info.mixed && e.Position.Entry < keyshared.SplittableEntries
 	}
-	stored := e.Payload
-	e.Payload = ledger.Payload{Data: kafkabatch.ToPulsar(stored.Data)}
-	stored.Release()
+	if converts && !info.mixed {
+		d.convert(e, &info)
+	}
+	return info
+}
+
+// convert replaces one of Kafka's entries by a batch of Pulsar's, or by one message if it cannot be converted.
+func (d *dispatcher) convert(e *ledger.Entry, info *entryInfo) {
+	if info.unpacked {
+		replacePayload(e, d.unpacker.ToPulsar())
+	} else {
+		replacePayload(e, kafkabatch.ToPulsar(e.Payload.Data))
+	}
+	info.messages = max(1, entryformat.LastBatchIndex(e.Payload.Data)+1)
+}
+
+func replacePayload(e *ledger.Entry, data []byte) {
+	e.Payload.Release()
+	e.Payload = ledger.Payload{Data: data}
 }
 
 // announceReplays lets the cache keep the entries that no consumer could take.
@@ -107,6 +140,10 @@ func (d *dispatcher) route(e *ledger.Entry, info entryInfo) {
 		d.routeChunk(e, info)
 		return
 	}
+	if info.mixed {
+		d.routeMixed(e)
+		return
+	}
 	switch c := d.choose(e.Position, info.hash); {
 	case c == nil && d.managed != nil && d.managed.Unread(e.Position):
 		e.Payload.Release()
@@ -114,8 +151,8 @@ func (d *dispatcher) route(e *ledger.Entry, info entryInfo) {
 		d.addToReplay(e.Position, keyshared.ReplayInfo{Hash: info.hash, Messages: info.messages})
 		e.Payload.Release()
 		d.replayHints = append(d.replayHints, e.Position)
-	case c.filter != nil && !c.filter.accepts(e.Payload.Data):
-		e.Payload.Release()
+	case c.filter != nil:
+		d.addFilteredDelivery(c, e, info)
 	default:
 		d.addDelivery(c, e, info)
 	}
@@ -137,13 +174,24 @@ func (d *dispatcher) choose(p ledger.Position, h keyshared.Hash) *Consumer {
 
 // addDelivery adds an entry to the consumer's next batch, and charges its permits.
 func (d *dispatcher) addDelivery(c *Consumer, e *ledger.Entry, info entryInfo) {
-	messages := info.messages
-	unacked := ackSet(d.cursor.BatchAckSet(e.Position))
+	d.addDeliveryOf(c, e, info, d.deliverable(e.Position))
+	d.redeliveries.advance(e.Position)
+}
+
+// deliverable returns the messages of a batch that are neither acknowledged nor pending in a transaction; nil: all.
+func (d *dispatcher) deliverable(p ledger.Position) ackSet {
+	unacked := d.cursor.BatchAckSet(p)
 	if d.txns != nil {
-		if left, ok := d.txns.state.Deliverable(e.Position, []int64(unacked)); ok {
-			unacked = ackSet(left)
+		if left, ok := d.txns.state.Deliverable(p, unacked); ok {
+			return ackSet(left)
 		}
 	}
+	return unacked
+}
+
+// addDeliveryOf is addDelivery for the messages in unacked, or for all if that is nil. The entry may have a split id.
+func (d *dispatcher) addDeliveryOf(c *Consumer, e *ledger.Entry, info entryInfo, unacked ackSet) {
+	messages := info.messages
 	if unacked != nil {
 		messages = unacked.left(messages)
 	}
@@ -156,7 +204,6 @@ func (d *dispatcher) addDelivery(c *Consumer, e *ledger.Entry, info entryInfo) {
 		c.outChunks++
 	}
 	c.out = append(c.out, Delivery{Entry: *e, AckSet: unacked, Redelivery: d.redeliveries.count(e.Position), Messages: messages})
-	d.redeliveries.advance(e.Position)
 	if d.singleActive() || !d.persistent {
 		return
 	}
@@ -171,7 +218,7 @@ func (d *dispatcher) addDelivery(c *Consumer, e *ledger.Entry, info entryInfo) {
 	}
 	c.pending.set(e.Position, pendingEntry{messages, info.hash})
 	d.unacked.add(c, int64(messages))
-	if d.keys != nil {
+	if d.keys != nil && !info.mixed {
 		d.keys.hold(c, info.hash)
 	}
 }
@@ -188,7 +235,7 @@ func (d *dispatcher) addToReplay(p ledger.Position, info keyshared.ReplayInfo) {
 // flushDeliveries sends each consumer its batch, in one call of its Sink.
 func (d *dispatcher) flushDeliveries() {
 	now := time.Now()
-	var entries int
+	var entries float64
 	var allMessages, allBytes int64
 	for _, c := range d.consumers {
 		if len(c.out) == 0 {
@@ -202,16 +249,16 @@ func (d *dispatcher) flushDeliveries() {
 				redelivered += int64(out.Messages)
 			}
 		}
-		messages := int64(c.outMsgs)
-		c.perEntry.sample(c.outMsgs, len(c.out))
+		messages, stored := int64(c.outMsgs), float64(len(c.out))-c.outExcess
+		c.perEntry.sample(c.outMsgs, stored)
 		c.counts.delivered(now, messages, bytes, redelivered, c.outChunks)
 		d.counts.delivered(now, messages, bytes, redelivered, c.outChunks)
 		d.topicOut.Add(messages, bytes)
 		d.brokerOut.Add(messages, bytes)
-		entries, allMessages, allBytes = entries+len(c.out), allMessages+messages, allBytes+bytes
+		entries, allMessages, allBytes = entries+stored, allMessages+messages, allBytes+bytes
 		c.Sink.Deliver(c, c.out)
 		clear(c.out)
-		c.out, c.outMsgs, c.outChunks = c.out[:0], 0, 0
+		c.out, c.outMsgs, c.outChunks, c.outExcess = c.out[:0], 0, 0, 0
 	}
 	if d.rates != nil && entries > 0 {
 		d.rates.spend(entries, allMessages, allBytes, now)
@@ -224,19 +271,23 @@ type entryInfo struct {
 	hash      keyshared.Hash // Key_Shared only
 	chunked   bool
 	marker    bool  // see isMarker
+	unpacked  bool  // the dispatcher's unpacker has it open
+	mixed     bool  // it is a batch whose messages have different hashes, which the unpacker knows
 	deliverAt int64 // ms; 0: at once
 	chunk     chunk
 }
 
-// knownInfo looks p up in known, which is sorted, and drops the positions before p. info has no messages if p is unknown.
-func knownInfo(known []replayEntry, p ledger.Position) (info entryInfo, rest []replayEntry) {
-	for len(known) > 0 && known[0].at.Less(p) {
+// cutReplayed returns what a replay has of the entry at p, and what it has of later ones. The first is nothing, the entry itself,
+// or some messages of a mixed batch.
+func cutReplayed(known []replayEntry, p ledger.Position) (of, rest []replayEntry) {
+	for len(known) > 0 && keyshared.EntryOf(known[0].at).Less(p) {
 		known = known[1:]
 	}
-	if len(known) > 0 && known[0].at == p {
-		info = entryInfo{messages: known[0].Messages, hash: known[0].Hash}
+	n := 0
+	for n < len(known) && keyshared.EntryOf(known[n].at) == p {
+		n++
 	}
-	return info, known
+	return known[:n], known[n:]
 }
 
 // inspect parses an entry's metadata. A malformed entry counts as one message: it is delivered as it is, and the client
@@ -254,6 +305,8 @@ func (d *dispatcher) inspect(payload []byte) entryInfo {
 	case info.chunked && d.kind == Shared && d.persistent:
 		info.chunk = newChunk(&md)
 	case d.keys == nil:
+	case parsed && md.Batch && d.splitsBatches():
+		d.borrowUnpacker().inspect(payload, &section, &md, &info)
 	case parsed:
 		info.hash = d.keys.owners.HashOfEntry(&d.keys.hasher, &md)
 	default:

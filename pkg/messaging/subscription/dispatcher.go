@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 
 	"geminga/pkg/messaging/keyshared"
 	"geminga/pkg/messaging/managedledger/cursor"
@@ -56,6 +57,9 @@ type dispatcher struct {
 	turns  roundRobin     // Shared
 	chunks chunkTracker   // Shared
 	keys   *keyDispatcher // Key_Shared, else nil
+
+	unpackers *sync.Pool // of the broker
+	unpacker  *unpacker  // borrowed from there until the end of a dispatch; may be nil
 
 	// What to read, and when.
 	loop         readLoop

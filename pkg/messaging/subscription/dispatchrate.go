@@ -122,7 +122,7 @@ func (r *dispatchRateLimiter) bound(want ledger.Limits, messages, bytes float64)
 }
 
 // spend takes the tokens for a delivery, the reserved ones first.
-func (r *dispatchRateLimiter) spend(entries int, messages, bytes int64, now time.Time) {
+func (r *dispatchRateLimiter) spend(entries float64, messages, bytes int64, now time.Time) {
 	r.perEntry.sample(int(messages), entries)
 	if r.exempt {
 		return

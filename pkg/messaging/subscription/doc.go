@@ -16,6 +16,7 @@
 //	    activeConsumer            Exclusive and Failover              failover*.go
 //	    roundRobin, chunkTracker  Shared                              roundrobin.go, chunks.go
 //	    keyDispatcher             Key_Shared                          key*.go, and package keyshared
+//	      mixedBatches, unpacker  its batches with several keys       mixed*.go, unpacker.go
 //	    cursorReader              reads in flight, retries            reader.go
 //	    redeliveryTracker         redelivery counts                   redelivery.go
 //	    delayTracker              delayed delivery                    delayed.go

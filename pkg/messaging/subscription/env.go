@@ -18,8 +18,9 @@ import (
 type Topic interface {
 	// Judge says what an entry is to readers.
 	Judge(entry []byte, at ledger.Position) txnbuffer.Verdict
-	// FindTime finds the first entry that was published at or after a time.
-	FindTime(millis int64, done func(ledger.Position, error))
+	// FindTime finds the first entry that was published at or after a time, which with compacted may be one that only the
+	// compacted ledger has.
+	FindTime(millis int64, compacted bool, done func(ledger.Position, error))
 	// LastMessage finds the last message that a consumer can read, which may read the compacted form.
 	LastMessage(compacted bool, done func(LastMessage, error))
 	// Subscribe takes back a request that has reached a subscription after its end.
@@ -54,6 +55,7 @@ type Env struct {
 	LastConfirmed   func() ledger.Position
 	NewName         func() string // for a consumer that gives none
 	Unacked         *UnackedLimit // nil: the broker has no limit
+	Unpackers       *sync.Pool    // see dispatcher.borrowUnpacker
 	Verify          txn.Verifier  // nil: there are no transactions
 	SendDeadLetters DeadLetterSender
 	Metrics         *topicstats.Metrics

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -276,6 +277,7 @@ type fakeSink struct {
 	order    []Delivery
 	t        testing.TB
 	quiet    bool
+	terse    bool // it records deliveries, and no events for them
 }
 
 func newFakeSink(t testing.TB, name string) *fakeSink {
@@ -294,6 +296,9 @@ func (s *fakeSink) Deliver(_ *Consumer, ds []Delivery) {
 		}
 		s.received[d.Entry.Position]++
 		s.order = append(s.order, d)
+		if s.terse {
+			continue
+		}
 		text += " " + strconv.Itoa(int(d.Entry.Position.Entry))
 		if d.Messages != 1 {
 			text += fmt.Sprintf("x%d", d.Messages)
@@ -379,6 +384,7 @@ func newTestSubscription(exec *executor.Executor, o Options, f *fakeCursor) *Sub
 	log, names := fakeLog{f: f}, 0
 	env := &Env{
 		Topic: fakeTopic{}, Partition: -1, Log: log, LastConfirmed: log.LastReadable, Metrics: topicstats.NoMetrics(), Logger: discard,
+		Unpackers: &sync.Pool{},
 	}
 	env.NewName = func() string {
 		names++

@@ -21,6 +21,8 @@ import (
 // Holders are counted for all hashes at all times, not only for draining ones. So a join or leave need not walk through the
 // unacknowledged entries, and no hash can be missed.
 //
+// A batch with several keys is split into its messages (mixed.go). Each of those counts as an entry here, under its split id.
+//
 // When the waiting entries reach the look-ahead limit, nothing new is read until some are delivered.
 //
 // With KeyPolicy.OutOfOrder, 1 and 2 do not hold and holders are not counted.
@@ -32,8 +34,10 @@ type keyDispatcher struct {
 
 	states       keyshared.States[Consumer, keyQueue]
 	waiting      keyshared.WaitingSet // the entries in all queues, without those being replayed
+	mixed        mixedBatches
 	spare        []*keyQueue
 	replaying    []replayEntry // the replay in flight
+	candidates   []replayEntry // scratch
 	nextConsumer int           // the next replay starts with this one, for fairness
 
 	drained    []keyshared.Hash // their queues wait for drainTimer to schedule them
@@ -125,7 +129,7 @@ func (k *keyDispatcher) reassign() {
 			k.freeIfEmpty(q)
 		}
 	})
-	slices.SortFunc(waiting, func(a, b replayEntry) int { return a.at.Compare(b.at) })
+	slices.SortFunc(waiting, func(a, b replayEntry) int { return keyshared.Compare(a.at, b.at) })
 	for _, w := range waiting {
 		k.schedule(k.states.Get(w.Hash).Queue)
 	}
@@ -137,6 +141,7 @@ func (k *keyDispatcher) clear() {
 		c.keyQueues.Clear()
 	}
 	k.waiting.Clear()
+	k.mixed = mixedBatches{}
 	k.states.Each(func(h keyshared.Hash, s hashState) { k.states.Set(h, hashState{Holding: s.Holding}) })
 	k.replaying = k.replaying[:0]
 	k.stopDrainTimer()
@@ -167,10 +172,15 @@ func (k *keyDispatcher) choose(p ledger.Position, h keyshared.Hash) *Consumer {
 	if state.Pending > 0 && state.Holder != c {
 		return nil
 	}
-	if q != nil && (q.replaying > 0 || q.waiting > 0 && k.oldest(q).Less(p)) {
+	if q != nil && k.overtakes(q, p) {
 		return nil
 	}
 	return c
+}
+
+// overtakes reports that an entry of a queue's hash may have an earlier one that waits or is being replayed.
+func (k *keyDispatcher) overtakes(q *keyQueue, p ledger.Position) bool {
+	return q.replaying > 0 || q.waiting > 0 && keyshared.Before(k.oldest(q), p)
 }
 
 // hold counts an entry as pending at a consumer.
@@ -221,6 +231,9 @@ func (k *keyDispatcher) add(p ledger.Position, info keyshared.ReplayInfo) {
 	q.heap.push(p)
 	q.waiting++
 	k.schedule(q)
+	if q.scheduled && keyshared.IsSplitID(p) {
+		q.owner.mayGetSplitFrom(p)
+	}
 }
 
 // remove drops a waiting entry that was acknowledged or skipped.
@@ -233,7 +246,7 @@ func (k *keyDispatcher) remove(p ledger.Position) {
 	q.waiting--
 	if len(q.heap) > 64 && len(q.heap) > 4*q.waiting {
 		q.heap = slices.DeleteFunc(q.heap, func(p ledger.Position) bool { return !k.waits(p) })
-		slices.SortFunc(q.heap, ledger.Position.Compare) // a sorted slice is a valid heap
+		slices.SortFunc(q.heap, keyshared.Compare) // a sorted slice is a valid heap
 		q.heap = slices.Compact(q.heap)
 	}
 	k.freeIfEmpty(q)
@@ -287,6 +300,9 @@ func (k *keyDispatcher) schedule(q *keyQueue) {
 	}
 	q.scheduled = true
 	c.keyQueues.Push(q)
+	if k.mixed.len() > 0 {
+		c.mayGetSplitFrom(k.oldest(q))
+	}
 }
 
 // nextQueue returns the consumer's first scheduled queue that has entries, or nil.
@@ -303,6 +319,7 @@ func (k *keyDispatcher) nextQueue(c *Consumer) *keyQueue {
 	return nil
 }
 
+// removeTo drops the waiting entries up to p, among which there must be no mixed batch.
 func (k *keyDispatcher) removeTo(p ledger.Position) {
 	k.states.Each(func(_ keyshared.Hash, state hashState) {
 		for q := state.Queue; q != nil && q.waiting > 0 && !p.Less(k.oldest(q)); {

@@ -63,6 +63,10 @@ func (d *dispatcher) dispatchOrDrop(entries []ledger.Entry) (dropped int64) {
 	for i := range entries {
 		e := &entries[i]
 		info := d.inspect(e.Payload.Data)
+		if info.mixed && !d.keys.ownedByOne() {
+			dropped += d.splitOrDrop(e)
+			continue
+		}
 		c := d.choose(e.Position, info.hash)
 		if c != nil && !c.ready() { // it has permits, but its connection is full
 			d.turns.endTurn()
@@ -75,8 +79,22 @@ func (d *dispatcher) dispatchOrDrop(entries []ledger.Entry) (dropped int64) {
 		}
 		d.addDelivery(c, e, info)
 	}
+	d.returnUnpacker()
 	d.flushDeliveries()
 	d.check()
+	return dropped
+}
+
+// splitOrDrop is dispatchOrDrop for the messages of a mixed batch.
+func (d *dispatcher) splitOrDrop(e *ledger.Entry) (dropped int64) {
+	for _, m := range d.unpacker.list(e.Position) {
+		if c := d.keys.choose(m.at, m.Hash); c != nil {
+			d.addSplitDelivery(c, m)
+		} else {
+			dropped++
+		}
+	}
+	e.Payload.Release()
 	return dropped
 }
 

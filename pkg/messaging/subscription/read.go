@@ -145,19 +145,24 @@ func (d *dispatcher) replayDone(entries []ledger.Entry, err error) {
 		d.readMoreEntries()
 		return
 	}
-	var known []replayEntry // one for each of asked, on Key_Shared
+	var known []replayEntry // on Key_Shared: the entries that were asked for, or messages of them
 	if d.keys != nil {
 		known = d.keys.endReplay()
 	}
-	got := 0
-	for i, p := range asked {
+	got, later := 0, known
+	for _, p := range asked {
 		switch failed := err != nil || got > 0 && got == len(entries); {
 		case got < len(entries) && entries[got].Position == p:
 			got++
 		case !failed || d.cursor.IsDeleted(p):
 			d.redeliveries.remove(p)
+			if b := d.mixedAt(p); b != nil {
+				d.removeMixed(nil, b)
+			}
 		case d.keys != nil:
-			d.keys.add(p, known[i].ReplayInfo)
+			var unread []replayEntry
+			unread, later = cutReplayed(later, p)
+			d.waitAgain(unread)
 		default:
 			d.replay.add(p)
 		}

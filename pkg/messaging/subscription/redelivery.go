@@ -34,6 +34,10 @@ func (c *Consumer) Redeliver(positions []ledger.Position) {
 
 // requeue queues an entry for replay that is no longer pending at its consumer.
 func (d *dispatcher) requeue(p ledger.Position, e pendingEntry) {
+	if b := d.mixedAt(p); b != nil {
+		d.keys.takeApart(b, d.keys.add)
+		return
+	}
 	d.addToReplay(p, keyshared.ReplayInfo{Hash: e.hash})
 	if d.keys != nil {
 		d.keys.release(e.hash)

@@ -1,6 +1,9 @@
 package subscription
 
-import "geminga/pkg/storage/ledger"
+import (
+	"geminga/pkg/messaging/keyshared"
+	"geminga/pkg/storage/ledger"
+)
 
 // replaySet holds the positions that have to be read again, and returns them in order.
 //
@@ -86,7 +89,7 @@ func (s *replaySet) rebuild() {
 	s.heap.order()
 }
 
-// positionHeap is a min-heap.
+// positionHeap is a min-heap, in the order of the log. It may have split ids.
 type positionHeap []ledger.Position
 
 func (h *positionHeap) push(p ledger.Position) {
@@ -94,7 +97,7 @@ func (h *positionHeap) push(p ledger.Position) {
 	*h = s
 	for i := len(s) - 1; i > 0; {
 		up := (i - 1) / 2
-		if !s[i].Less(s[up]) {
+		if !keyshared.Before(s[i], s[up]) {
 			break
 		}
 		s[i], s[up] = s[up], s[i]
@@ -119,10 +122,10 @@ func (h positionHeap) sink(i int) {
 		if down >= len(h) {
 			return
 		}
-		if r := down + 1; r < len(h) && h[r].Less(h[down]) {
+		if r := down + 1; r < len(h) && keyshared.Before(h[r], h[down]) {
 			down = r
 		}
-		if !h[down].Less(h[i]) {
+		if !keyshared.Before(h[down], h[i]) {
 			return
 		}
 		h[i], h[down] = h[down], h[i]

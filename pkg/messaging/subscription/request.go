@@ -49,6 +49,9 @@ type Request struct {
 	PriorityLevel int32  // 0 is served first; not for Key_Shared
 	Keys          keyshared.Policy
 	KeyRanges     []keyshared.Range // with Keys.Sticky: the consumer's own. An Exclusive consumer gets these keys only
+	// WholeAcksOnly says that the client may never acknowledge a batch that is delivered with an ack set, because it waits until
+	// its application has acknowledged every message of the batch.
+	WholeAcksOnly bool
 	Metadata      map[string]string
 	Address       string // of the client, for stats
 	ClientVersion string

@@ -116,5 +116,5 @@ func (c *Consumer) SeekTime(millis uint64, done func(error)) {
 			c.Seek(p, done)
 		})
 	}
-	s.env.Topic.FindTime(int64(min(millis, math.MaxInt64)), found)
+	s.env.Topic.FindTime(int64(min(millis, math.MaxInt64)), c.readCompacted, found)
 }

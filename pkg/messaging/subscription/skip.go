@@ -42,6 +42,7 @@ func (d *dispatcher) removeSkipped(p ledger.Position) {
 	d.delays.heap.removeTo(p)
 	d.chunks.removeTo(p)
 	if d.keys != nil {
+		d.removeMixedTo(p)
 		d.keys.removeTo(p)
 	}
 	for _, c := range d.consumers {

@@ -55,6 +55,7 @@ type Subscription struct {
 	backlog    backlogTracker
 	counts     subCounters
 	deletes    []ledger.Position // scratch
+	joiner     ackJoiner
 
 	ended      bool
 	lastActive time.Time // of its first opening, the last seek, or the last consumer's leaving
@@ -99,7 +100,7 @@ func (s *Subscription) setUpDispatcher() {
 	env := s.env
 	s.dispatcher = dispatcher{
 		name: s.name, persistent: s.persistent, exec: s.exec, opts: s.opts, lastReadable: s.lastConfirmed, topic: env.Topic,
-		counts: &s.counts.deliveryCounters, topicOut: &env.Out, brokerOut: &s.metrics.Out,
+		counts: &s.counts.deliveryCounters, topicOut: &env.Out, brokerOut: &s.metrics.Out, unpackers: env.Unpackers,
 	}
 	d := &s.dispatcher
 	if s.replicator { // what it reads is not all sent, so it counts for itself

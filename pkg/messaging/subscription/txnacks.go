@@ -30,7 +30,7 @@ type txnAcks struct {
 	waiting     map[txn.ID][]waitingAck // for the coordinator
 
 	// withheld are the entries of a Shared or Key_Shared subscription that were read, and are nowhere else in the dispatcher because
-	// all their messages are pending here.
+	// all their messages are pending here. Of a mixed batch it has the messages, by their split ids.
 	withheld map[ledger.Position]keyshared.ReplayInfo
 	// paused says that the cursor was rewound while a cumulative acknowledgement is pending. Nothing is read until its end: the
 	// entries before it must not be delivered, and those after it would come too early if it is aborted.
@@ -160,7 +160,7 @@ func (a *txnAcks) add(c *Consumer, r *AckRequest) {
 	}
 	messages := int64(0)
 	for _, ack := range acks {
-		messages += a.takeFromConsumer(c, ack.At)
+		messages += a.takeFromConsumer(c, ack)
 	}
 	s.countAcked(c, messages)
 	s.managed.AddNote(note, r.Done)
@@ -204,8 +204,12 @@ func (a *txnAcks) repeatsCursor(r *AckRequest, ack pendingack.Ack) bool {
 }
 
 // takeFromConsumer stops counting the pending messages of an entry as unacknowledged, and returns their number.
-func (a *txnAcks) takeFromConsumer(c *Consumer, p ledger.Position) int64 {
-	d := &a.sub.dispatcher
+func (a *txnAcks) takeFromConsumer(c *Consumer, ack pendingack.Ack) int64 {
+	d, p := &a.sub.dispatcher, ack.At
+	b := d.mixedAt(p)
+	if b != nil && !b.whole() {
+		return a.takeSplitFromConsumers(c, b, ackSet(ack.Left))
+	}
 	owner, had := d.ownerOf(c, p)
 	if owner == nil {
 		return 1
@@ -213,17 +217,40 @@ func (a *txnAcks) takeFromConsumer(c *Consumer, p ledger.Position) int64 {
 	left, deliverable := a.state.Deliverable(p, d.cursor.BatchAckSet(p))
 	n := had.messages - min(had.messages, ackSet(left).left(1<<30))
 	had.messages -= n
-	if deliverable {
+	switch {
+	case deliverable:
 		owner.pending.set(p, had)
-	} else {
+	case b != nil:
 		owner.pending.remove(p)
-		a.withheld[p] = keyshared.ReplayInfo{Hash: had.hash}
-		if d.keys != nil {
-			d.keys.release(had.hash)
-		}
+		d.keys.takeApart(b, func(id ledger.Position, info keyshared.ReplayInfo) { a.withheld[id] = info })
+	default:
+		a.withhold(owner, p, had)
 	}
 	d.unacked.subtract(owner, int64(n))
 	return int64(n)
+}
+
+// takeSplitFromConsumers is takeFromConsumer for the messages of a split batch that are not in left. One that waits is withheld
+// when it is replayed.
+func (a *txnAcks) takeSplitFromConsumers(c *Consumer, b *mixedBatch, left ackSet) (messages int64) {
+	d := &a.sub.dispatcher
+	for i := range b.unacked.without(left) {
+		if owner, had := d.ownerOf(c, b.id(i)); owner != nil {
+			a.withhold(owner, b.id(i), had)
+			d.unacked.subtract(owner, int64(had.messages))
+			messages++
+		}
+	}
+	return messages
+}
+
+// withhold takes an entry from the consumer at which it is pending.
+func (a *txnAcks) withhold(owner *Consumer, p ledger.Position, had pendingEntry) {
+	owner.pending.remove(p)
+	a.withheld[p] = keyshared.ReplayInfo{Hash: had.hash}
+	if keys := a.sub.dispatcher.keys; keys != nil {
+		keys.release(had.hash)
+	}
 }
 
 // withholds reports that all unacknowledged messages of an entry that was read are pending, and then keeps it for an abort.
@@ -262,9 +289,15 @@ func (a *txnAcks) end(e txn.End, done func(error)) {
 		a.paused = false
 	}
 	for _, ack := range acks {
-		if s.cursor.IsDeleted(ack.At) {
+		switch b := s.dispatcher.mixedAt(ack.At); {
+		case s.cursor.IsDeleted(ack.At):
 			delete(a.withheld, ack.At)
-		} else if !e.Commit {
+		case e.Commit:
+		case b != nil && !b.whole():
+			for i := range b.unacked.without(ackSet(ack.Left)) {
+				a.redeliver(b.id(i))
+			}
+		default:
 			a.redeliver(ack.At)
 		}
 	}
@@ -288,7 +321,7 @@ func (a *txnAcks) commit(id txn.ID, acks []pendingack.Ack) error {
 		if len(ack.Left) > 0 {
 			left, err := s.cursor.DeleteBatchIndexes(ack.At, ack.Left)
 			failed = cmp.Or(failed, err)
-			if err != nil || len(left) > 0 {
+			if err != nil || s.dispatcher.keepOnly(ack.At, left) {
 				continue
 			}
 		}

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"sync"
 	"time"
 
 	"geminga/pkg/messaging/entryformat"
@@ -23,6 +24,10 @@ type brokerEntryAppender struct {
 	offsets          bool   // also add latest
 	next             uint64 // index of the next message
 	latest           int64  // see entryformat.BrokerEntry.LatestTime
+
+	// splitters is nil until Kafka's clients use the topic. From then on, latest has the event times of Pulsar's messages.
+	splitters *sync.Pool
+	splitter  *kafkabatch.Splitter // borrowed until end; may be nil
 
 	now    int64 // ms
 	buffer *sharedbuf.Buffer
@@ -53,6 +58,25 @@ func (a *brokerEntryAppender) end() {
 		a.buffer.Release()
 		a.buffer, a.free = nil, nil
 	}
+	if a.splitter != nil {
+		a.splitter.Close()
+		a.splitters.Put(a.splitter)
+		a.splitter = nil
+	}
+}
+
+// latestTimeOf returns the time that a message or batch of Pulsar's adds to latest.
+func (a *brokerEntryAppender) latestTimeOf(m *Message, publishTime int64) int64 {
+	if a.splitters == nil {
+		return publishTime
+	}
+	if a.splitter == nil {
+		a.splitter, _ = a.splitters.Get().(*kafkabatch.Splitter)
+	}
+	if a.splitter == nil {
+		a.splitter = new(kafkabatch.Splitter)
+	}
+	return a.splitter.LatestTime(m.Payload.Data)
 }
 
 // apply replaces the payload of a message's op by a prefixed copy, and returns the index of its first message.
@@ -67,7 +91,7 @@ func (a *brokerEntryAppender) apply(op *managedledger.Op, m *Message, stamp []by
 		entry = a.replicatedKafkaEntry(m, first)
 	default:
 		if a.offsets {
-			a.latest = max(a.latest, op.Time)
+			a.latest = max(a.latest, a.latestTimeOf(m, op.Time))
 		}
 		if a.timestamp {
 			op.Time = a.now

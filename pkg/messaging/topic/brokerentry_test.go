@@ -133,7 +133,7 @@ func TestSeekByTheBrokersTime(t *testing.T) {
 		}
 		in := w.sink()
 		c := w.mustSubscribe(durable("s", in))
-		if err := w.seekTime(c, at[2], 1); err != nil {
+		if err := w.seekTime(c, at[2]); err != nil {
 			t.Fatal(err)
 		}
 		c = w.mustSubscribe(durable("s", in))

@@ -34,7 +34,6 @@ type MessageFinder struct {
 	names      *NameSource                  // for temporary cursors
 	metrics    *topicstats.Metrics
 	indexed    bool                                            // Options.AppendIndex
-	exactUpTo  int64                                           // see seekScan
 	lastStored *storedEntry                                    // the publisher's
 	judge      func([]byte, ledger.Position) txnbuffer.Verdict // Topic.Judge
 	earlier    func() *numbering.Table                         // Topic.Earlier
@@ -58,15 +57,15 @@ func (f *MessageFinder) FindNth(n int64, fromEnd bool) (ledger.Position, error) 
 	return m.Nth(n), nil
 }
 
-// FindTime finds the first entry published at or after a time, or the position that it will have. As in Pulsar, time 0 gives
-// ledger.Earliest.
+// FindTime finds the first entry published at or after a time, or the position that it will have. The entry may be one that only
+// the compacted ledger has. As in Pulsar, time 0 gives ledger.Earliest.
 func (f *MessageFinder) FindTime(millis int64, done func(ledger.Position, error)) {
 	m, err := f.managedLedger()
 	if err != nil {
 		done(ledger.Position{}, err)
 		return
 	}
-	f.searchTime(max(0, millis), func(p ledger.Position, err error) {
+	f.searchTime(max(0, millis), millis > 0, func(p ledger.Position, err error) {
 		if p == m.First() && millis <= 0 {
 			p = ledger.Earliest
 		}
@@ -74,15 +73,15 @@ func (f *MessageFinder) FindTime(millis int64, done func(ledger.Position, error)
 	})
 }
 
-// searchTime finds the first entry at a time or after it.
-func (f *MessageFinder) searchTime(millis int64, done func(ledger.Position, error)) {
+// searchTime finds the first entry at a time or after it, in the log or, with compacted, also before its start.
+func (f *MessageFinder) searchTime(millis int64, compacted bool, done func(ledger.Position, error)) {
 	if f.managed == nil {
 		done(ledger.Position{}, refusal.ErrNonPersistent)
 		return
 	}
 	began := time.Now()
 	var entries, bytes int64
-	q := managedledger.TimeQuery{Time: millis, Exact: f.exactUpTo, Disorder: seekDisorder, TimeOf: func(payload []byte) int64 {
+	q := managedledger.TimeQuery{Time: millis, Compacted: compacted, TimeOf: func(payload []byte) int64 {
 		entries, bytes = entries+1, bytes+int64(len(payload))
 		return entryformat.PublishTime(payload)
 	}}
@@ -311,11 +310,3 @@ func (f *MessageFinder) inspectEntry(at ledger.Position, look func(payload []byt
 		})
 	})
 }
-
-// Producers' clocks differ, so publish times need not ascend. A seek finds the first message at or after its time if times
-// are out of order by at most seekDisorder, or if the topic has at most seekScan entries. For clocks that differ by more,
-// AppendBrokerTimestamp gives all entries the broker's clock.
-const (
-	seekDisorder = 10 * 60 * 1000 // ms
-	seekScan     = 10_000         // entries
-)

@@ -69,15 +69,24 @@ func (t *Topic) recoverOffsets(done func(error)) {
 		t.kafka.SetLog(o.log)
 	}
 	t.offsets, t.publisher.idempotent = o, &o.producers
+	o.log.OnTimesChecked(func() { t.exec.PostFunc(m.SaveCheckpoint) })
 	if !m.OffsetsInUse() {
 		done(nil)
 		return
 	}
+	t.useExactTimes()
 	m.Scan(t.exec, m.Next(checkpoint.At), func(e ledger.Entry) bool {
 		o.note(e.Payload.Data)
 		o.chunked.Stored(e.Payload.Data, e.Position)
 		return true
 	}, done)
+}
+
+// useExactTimes makes the topic look into Pulsar's batches for their event times, which only Kafka's clients search by.
+func (t *Topic) useExactTimes() {
+	numbers := &t.publisher.brokerEntry
+	numbers.splitters = &t.env.Scratch.splitters
+	t.offsets.log.SetExactTimes(int64(numbers.next))
 }
 
 func (t *Topic) hasOffsets() bool { return t.managed != nil && t.managed.Offsets().FirstLedger != 0 }
@@ -186,7 +195,7 @@ func (o *offsetTracker) checkpoint() ledgerlist.Checkpoint {
 	o.producers.Expire(time.Now().UnixMilli())
 	return ledgerlist.Checkpoint{
 		At: o.tail.Last, LatestTime: o.tail.LatestTime, Markers: o.markers, Producers: o.producers.Encode(),
-		Chunked: o.chunked.Encode(o.managed.First().Ledger),
+		Chunked: o.chunked.Encode(o.managed.First().Ledger), Times: o.log.EncodeTimes(),
 	}
 }
 
@@ -213,6 +222,7 @@ func (t *Topic) OpenOffsets(done func(*offsetlog.Log, error)) {
 			}
 			done(t.offsets.log, nil)
 		})
+		t.useExactTimes()
 		t.managed.UseOffsets(func() { answer(nil) })
 	}
 }

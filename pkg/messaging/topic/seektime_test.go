@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,18 +38,17 @@ func (w *world) sendAt(p *Producer, times ...uint64) {
 	w.on(func() { p.topic.Publish(batch, time.Now()) })
 }
 
-func (w *world) seekTime(c *subscription.Consumer, at uint64, scan int64) error {
+func (w *world) seekTime(c *subscription.Consumer, at uint64) error {
 	got := make(chan error, 1)
-	w.on(func() { w.topic.finder.exactUpTo = scan })
 	c.Executor().PostFunc(func() { c.SeekTime(at, func(err error) { got <- err }) })
 	err := <-got
 	synctest.Wait()
 	return err
 }
 
-// Whatever the order of the times is, as long as none is older than one before it by more than seekDisorder: the first
-// message at the time or after it comes next, and all behind it.
+// Whatever the order of the times is, the first message at the time or after it comes next, and all behind it.
 func TestSeekTime(t *testing.T) {
+	const seekDisorder = 3_600_000
 	for seed := range uint64(12) {
 		inWorld(t, func(w *world) {
 			r := rand.New(rand.NewPCG(seed, 1))
@@ -68,7 +68,7 @@ func TestSeekTime(t *testing.T) {
 				if r.IntN(3) > 0 && len(times) > 0 {
 					at = times[r.IntN(len(times))] + r.Uint64N(2)
 				}
-				if err := w.seekTime(c, at, r.Int64N(8)); err != nil {
+				if err := w.seekTime(c, at); err != nil {
 					t.Fatal(err)
 				}
 				equal(t, "told", in.told(), []string{in.name + ": close consumer 1"})
@@ -86,7 +86,7 @@ func TestSeekTime(t *testing.T) {
 	}
 }
 
-// Up to seekScan entries any order will do; what comes while the last one is behind the time is not passed over.
+// What comes while the last one is behind the time is not passed over.
 func TestSeekTimeWithoutOrder(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.mustOpen()
@@ -97,7 +97,7 @@ func TestSeekTimeWithoutOrder(t *testing.T) {
 			at   uint64
 			want []uint64
 		}{{5, nil}, {5, []uint64{0, 1, 2, 3, 4, 5}}, {1 << 63, nil}, {1e12, []uint64{1, 2, 3, 4, 5}}} {
-			if err := w.seekTime(c, x.at, seekScan); err != nil {
+			if err := w.seekTime(c, x.at); err != nil {
 				t.Fatal(err)
 			}
 			c = w.mustSubscribe(durable("s", in))
@@ -109,7 +109,7 @@ func TestSeekTimeWithoutOrder(t *testing.T) {
 			}
 		}
 		w.closeConsumer(c)
-		if err := w.seekTime(c, 5, seekScan); !errors.Is(err, refusal.ErrConsumerClosed) {
+		if err := w.seekTime(c, 5); !errors.Is(err, refusal.ErrConsumerClosed) {
 			t.Errorf("closed consumer: %v", err)
 		}
 	})
@@ -134,5 +134,20 @@ func TestSeekTimeInterrupted(t *testing.T) {
 		if err := <-got; err != nil && !errors.Is(err, refusal.ErrConsumerClosed) {
 			t.Error(err)
 		}
+	})
+}
+
+// A replicator that catches up stores old messages after new ones.
+func TestSeekTimeAmongManyOldMessages(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.mustOpen()
+		p, in := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()}), w.sink()
+		c := w.mustSubscribe(durable("s", in))
+		w.sendAt(p, append([]uint64{1, 1e12}, slices.Repeat([]uint64{1e11}, 10_100)...)...)
+		if err := w.seekTime(c, 1e12); err != nil {
+			t.Fatal(err)
+		}
+		w.flow(w.mustSubscribe(durable("s", in)), 1)
+		equal(t, "first message", in.taken(), []uint64{1})
 	})
 }

@@ -157,7 +157,7 @@ func (t *Topic) dropCompacted(name string, done func(error)) bool {
 
 // subscribeAtTime finds the entry of r.StartTime, then subscribes from there.
 func (t *Topic) subscribeAtTime(r subscription.Request, done func(*subscription.Consumer, error)) {
-	t.finder.searchTime(r.StartTime, func(p ledger.Position, err error) {
+	t.finder.searchTime(r.StartTime, r.ReadCompacted, func(p ledger.Position, err error) {
 		if err != nil {
 			done(nil, fmt.Errorf("start of %q: %w", r.Subscription, err))
 			return

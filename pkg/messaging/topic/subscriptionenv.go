@@ -22,6 +22,7 @@ func (t *Topic) setUpSubscriptionEnv() {
 	env.LastConfirmed = t.log.LastConfirmed
 	env.NewName = t.env.Names.Next
 	env.Unacked = t.env.Unacked
+	env.Unpackers = &t.env.Scratch.unpackers
 	env.Verify = t.env.Verify
 	env.SendDeadLetters = t.env.SendDeadLetters
 	env.Metrics = t.env.Metrics
@@ -49,8 +50,8 @@ func (f forSubscriptions) Judge(entry []byte, at ledger.Position) txnbuffer.Verd
 	return f.t.Judge(entry, at)
 }
 
-func (f forSubscriptions) FindTime(millis int64, done func(ledger.Position, error)) {
-	f.t.exec.PostFunc(func() { f.t.finder.searchTime(millis, done) })
+func (f forSubscriptions) FindTime(millis int64, compacted bool, done func(ledger.Position, error)) {
+	f.t.exec.PostFunc(func() { f.t.finder.searchTime(millis, compacted, done) })
 }
 
 func (f forSubscriptions) LastMessage(compacted bool, done func(subscription.LastMessage, error)) {

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"geminga/pkg/messaging/dedup"
+	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/managedledger/cursor"
@@ -33,6 +35,7 @@ type Env struct {
 	Subscriptions *executor.Pool             // runs the subscriptions
 	Names         *NameSource                // names clients that give none; shared by the topics of a broker
 	Unacked       *subscription.UnackedLimit // shared by the topics of a broker; nil: no limit
+	Scratch       *Scratch                   // shared by the topics of a broker; nil: the topic has its own
 	// Verify asks the coordinators of transactions; nil: there are none.
 	Verify txn.Verifier
 	// Groups are those of Kafka's that read the topic; nil: there are none.
@@ -49,6 +52,9 @@ type Env struct {
 	Logger  *slog.Logger        // nil: discarded
 	Metrics *topicstats.Metrics // nil: not measured
 }
+
+// Scratch has the decoders and buffers with which topics look into batches. The zero value is ready, and any goroutine may use it.
+type Scratch struct{ splitters, unpackers sync.Pool }
 
 // NameSource generates names that are unique in the cluster, for producers, consumers and temporary cursors. Any goroutine.
 type NameSource struct {
@@ -135,12 +141,15 @@ func Open(env Env, name naming.TopicName, done func(*Topic, error)) {
 	env.LedgerOptions.EnsureDefaults()
 	env.LedgerOptions.AwaitCompaction = env.Options.CompactionThreshold > 0
 	env.LedgerOptions.Offsets, env.LedgerOptions.TombstoneRetention = env.Options.Offsets, env.Options.TombstoneRetention
-	env.Ledger.FirstOffset = firstOffset
+	env.Ledger.FirstOffset, env.Ledger.TimeOf = firstOffset, entryformat.PublishTime
 	if env.Logger == nil {
 		env.Logger = slog.New(slog.DiscardHandler)
 	}
 	if env.Metrics == nil {
 		env.Metrics = topicstats.NoMetrics()
+	}
+	if env.Scratch == nil {
+		env.Scratch = &Scratch{}
 	}
 	fullName := name.String()
 	t := &Topic{
@@ -189,7 +198,7 @@ func (t *Topic) setLog(log messageLog) {
 	t.finder = MessageFinder{
 		topicName: t.fullName, exec: t.exec, log: log, managed: t.managed, names: t.env.Names, metrics: t.env.Metrics,
 		indexed: t.opts.AppendIndex || t.hasOffsets(), lastStored: &t.publisher.last, ready: t.ready, managedLedger: t.managedLedger,
-		judge: t.Judge, earlier: t.Earlier, exactUpTo: seekScan,
+		judge: t.Judge, earlier: t.Earlier,
 	}
 	t.admin = SubscriptionAdmin{subs: &t.subs, finder: &t.finder, backlog: &t.backlog, managed: t.managed}
 	t.compaction = CompactionTracker{managed: t.managed, managedLedger: t.managedLedger, opts: t.opts}

@@ -286,6 +286,29 @@ func TestAcknowledgingPartsOfBatches(t *testing.T) {
 	}
 }
 
+// A message that Key_Shared has split off its batch has a higher id than all later entries of its ledger.
+func TestANonDurableConsumerResumesAfterASplitBatch(t *testing.T) {
+	onStage(t, func(g *stage) {
+		o := ConsumerOptions{Topics: []string{"t"}, Subscription: "s", Type: pulsarpb.CommandSubscribe_Key_Shared, NonDurable: true}
+		k, other := must(g.Subscribe(g.ctx, o)), must(g.Subscribe(g.ctx, o))
+		p := must(g.NewProducer(g.ctx, ProducerOptions{Topic: "t", BatchMessages: 20}))
+		for i := range 20 {
+			g.ok(p.SendAsync(g.ctx, &Outgoing{Key: strconv.Itoa(i)}, func(MessageID, error) {}))
+		}
+		g.ok(p.Flush(g.ctx))
+		synctest.Wait()
+		g.ok(other.Close(g.ctx))
+		if got := g.drain(k); len(got) != 20 || got[0].ID.BatchSize != 1 {
+			t.Fatalf("want 20 split messages, got %v", got)
+		}
+		g.cut(false)
+		g.fill(p, 0, 1)
+		if got := g.drain(k); len(got) == 0 || string(got[len(got)-1].Payload) != "0" {
+			t.Error("the message after the batch is missing")
+		}
+	})
+}
+
 func TestAcknowledgingWithReceipts(t *testing.T) {
 	for kind := range pulsarpb.CommandSubscribe_SubType(4) {
 		onStage(t, func(g *stage) {

@@ -36,8 +36,8 @@ func (pc *partitionConsumer) arrive(e *entry, epoch *uint64) {
 		}
 	default:
 		pc.repeated = nil
-		if pc.arrived == nil || e.position.compare(*pc.arrived) > 0 {
-			pc.arrived = new(e.position)
+		if p := e.position.completed(); pc.arrived == nil || p.compare(*pc.arrived) > 0 {
+			pc.arrived = new(p)
 		}
 		e.redeliveries = max(0, e.redeliveries-pc.spills[e.position])
 		k.queue, k.queueBytes, pc.queued = append(k.queue, e), k.queueBytes+e.size, pc.queued+e.permits

@@ -20,6 +20,16 @@ func (p Position) compare(o Position) int {
 	return cmp.Or(cmp.Compare(p.Ledger, o.Ledger), cmp.Compare(p.Entry, o.Entry))
 }
 
+// completed returns the last entry that has arrived completely when p has. If Key_Shared has split the message at p off its batch,
+// that is the entry before the batch.
+func (p Position) completed() Position {
+	const splitFlag, entryShift = 1 << 62, 33 // see keyshared.SplitID, which is part of the broker
+	if p.Entry >= splitFlag {
+		p.Entry = (p.Entry-splitFlag)>>entryShift - 1
+	}
+	return p
+}
+
 func positionOf(id *pulsarpb.MessageIdData) Position {
 	return Position{int64(id.GetLedgerId()), int64(id.GetEntryId())}
 }

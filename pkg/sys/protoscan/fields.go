@@ -31,9 +31,23 @@ type Fields struct {
 
 // Next steps to the next field. It returns false at the end, and at the first malformed field, which sets Bad.
 func (f *Fields) Next() bool {
-	if len(f.Rest) == 0 {
-		return false
+	b := f.Rest
+	if len(b) < 2 || b[0] >= 0x80 || b[0] < 1<<3 || b[1] >= 0x80 {
+		return len(b) > 0 && f.nextLong()
 	}
+	f.Num, f.Type = protowire.Number(b[0]>>3), protowire.Type(b[0]&7) // most fields have a tag and a value or length of one byte
+	switch end := 2 + int(b[1]); {
+	case f.Type == protowire.VarintType:
+		f.Value, f.Rest = uint64(b[1]), b[2:]
+	case f.Type == protowire.BytesType && end <= len(b):
+		f.Raw, f.Rest = b[2:end], b[end:]
+	default:
+		return f.nextLong()
+	}
+	return true
+}
+
+func (f *Fields) nextLong() bool {
 	num, wt, n := ConsumeTag(f.Rest)
 	if n < 0 {
 		f.Bad = true

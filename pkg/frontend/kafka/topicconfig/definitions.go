@@ -88,6 +88,10 @@ var definitionTable = []definition{
 	long("flush.ms", never, 0, ""),
 	{name: "follower.replication.throttled.replicas", kind: kmsg.ConfigTypeList},
 	{name: kafkaimport.Config, kind: kmsg.ConfigTypeString, retired: true},
+	{
+		name: policy.ConfigKeyEncoding, kind: kmsg.ConfigTypeString, retired: true,
+		choices: []string{policy.KeysAuto, policy.KeysBase64, policy.KeysText},
+	},
 	{name: policy.ConfigRetentionOverShares, kind: kmsg.ConfigTypeBoolean, fallback: "false", retired: true},
 	integer("index.interval.bytes", "4096", 0, math.MaxInt32, ""),
 	{name: "leader.replication.throttled.replicas", kind: kmsg.ConfigTypeList},

@@ -18,7 +18,7 @@ func BatchRules(p *policy.Policies, now int64) (r kafkabatch.Rules) {
 	if k == nil || len(k.Configs) == 0 {
 		return r
 	}
-	r.NeedsKeys = k.NeedsKeys && p.CompactionThreshold != nil && *p.CompactionThreshold > 0
+	r.NeedsKeys = p.CompactsForKafka()
 	r.Codec, r.Recompresses = codecNames[k.Configs[compressionType]]
 	either := k.Number(timestampDistance, math.MaxInt64)
 	before, after := k.Number(timestampBefore, either), k.Number(timestampAfter, either)

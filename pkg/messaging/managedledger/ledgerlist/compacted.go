@@ -18,6 +18,8 @@ type Compacted struct {
 	// StartOffset is the first offset of all that was compacted, if any of that had offsets.
 	StartOffset int64 `json:"startOffset,omitempty"`
 	HasOffsets  bool  `json:"hasOffsets,omitempty"`
+	// Times are marks with the latest time of the entries up to each. Builds that do not know them drop them, which only costs reads.
+	Times []byte `json:"times,omitempty"`
 	// Copy is set, and Group is NoGroup, if the ledger has come from a backup.
 	Copy Copy `json:"copy,omitzero"`
 }

@@ -54,6 +54,8 @@ type Checkpoint struct {
 	Markers    int64           `json:"markers,omitempty"` // of transactions, in a row up to At
 	Producers  []byte          `json:"producers,omitempty"`
 	Chunked    json.RawMessage `json:"chunked,omitempty"` // builds that do not know it drop it
+	// Times says which entries have an exact LatestTime. Builds that do not know it write other entries, and they drop it.
+	Times []byte `json:"times,omitempty"`
 }
 
 // OffsetsInUse reports that Kafka's clients have used the log.
