@@ -9,6 +9,8 @@
 //   - A reader with a schema decodes the value that was sent, or is told that it cannot.
 //   - An offset never names two records, and a record never has two offsets.
 //   - A share group gives up a record on which its workers fail, and no other. Its dead-letter topic then has the record.
+//   - No message overtakes an earlier one with its key in a Key_Shared subscription, while consumers join and leave.
+//   - A reader that searches by time gets every record from the first one on that has this time or a later one.
 //   - A stream consumer of a scalable topic gets each key in order, across splits and merges.
 //
 // The files are:
@@ -23,6 +25,8 @@
 //	share_test.go    Kafka's share groups
 //	workers_test.go  those whose workers fail on some records
 //	pulsar_test.go   Pulsar's
+//	keyorder_test.go Key_Shared subscriptions
+//	times_test.go    searches by time, in both protocols
 //	scalable_test.go a scalable topic beside the others, in runs of its own
 //
 // A failure prints its seed and its steps; -properties.first runs that seed. The order of goroutines is not seeded, so a failure

@@ -43,10 +43,10 @@ func (w *world) addHistory(p *partition, s *kafkaimport.Stretch) {
 			continue
 		}
 		r := w.newRecord(p, txn, 1)
-		r.key = cmp.Or(r.key, "a")
+		r.key, r.timestamp = cmp.Or(r.key, "a"), 1000
 		w.store(p, r)
 		w.learnOffset(p, r, offset)
-		records = append(records, kafkatest.Record{Offset: offset, Timestamp: 1000, Key: []byte(r.key), Value: w.kafkaValue(r)})
+		records = append(records, kafkatest.Record{Offset: offset, Timestamp: r.timestamp, Key: []byte(r.key), Value: w.kafkaValue(r)})
 	}
 	s.Until = first + size
 	if txn == nil {

@@ -82,7 +82,8 @@ func (w *world) produceByKafka(p *partition, producer *kmsg.InitProducerIDRespon
 		if p.topic.compacts {
 			r.key = cmp.Or(r.key, "a")
 		}
-		k := kafkatest.Record{Timestamp: time.Now().UnixMilli(), Value: w.kafkaValue(r)}
+		r.timestamp, r.published = w.applicationTime(), time.Now().UnixMilli()
+		k := kafkatest.Record{Timestamp: r.timestamp, Value: w.kafkaValue(r)}
 		if r.key != "" {
 			k.Key = []byte(r.key)
 		}
@@ -181,6 +182,8 @@ func (w *world) finishSome(c *kafkatest.Client, r *reader, p *partition, got []*
 		at.next, at.offset = got[n-1].number+1, got[n-1].offset+1
 	}
 	if r.kind == ownOffsets {
+		at.fetched = time.Now()
+		at.beginHolding(p, got)
 		return
 	}
 	if r.kind == group || at.offset >= 0 {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"os"
@@ -25,11 +26,8 @@ type pulsarProducer struct {
 }
 
 func (p pulsarProducer) send(meta *pulsarpb.MessageMetadata, body []byte) {
-	sequence := p.Id()
+	sequence := cmp.Or(meta.SequenceId, p.Id())
 	meta.ProducerName, meta.SequenceId = new("p"), sequence
-	if meta.PublishTime == nil {
-		meta.PublishTime = new(uint64(time.Now().UnixMilli()))
-	}
 	send := &pulsarpb.CommandSend{
 		ProducerId: new(uint64(1)), SequenceId: sequence, NumMessages: meta.NumMessagesInBatch, IsChunk: new(meta.Uuid != nil),
 	}
@@ -66,8 +64,10 @@ func (w *world) produceByPulsar(p *partition, id *txn.ID, in *transaction) {
 	default:
 		r := w.newRecord(p, in, 1)
 		w.note("produce %v to %s by Pulsar's protocol", r, p.name.Local)
-		version := w.pulsarVersion(r)
-		producer.send(&pulsarpb.MessageMetadata{PartitionKey: keyOf(r), SchemaVersion: version}, pulsarValue(version, r))
+		version, sent := w.pulsarVersion(r), w.producerTime()
+		producer.send(&pulsarpb.MessageMetadata{
+			PartitionKey: keyOf(r), PublishTime: new(uint64(sent)), EventTime: w.stamp(r, sent), SchemaVersion: version,
+		}, pulsarValue(version, r))
 		w.store(p, r)
 	}
 }
@@ -75,16 +75,21 @@ func (w *world) produceByPulsar(p *partition, id *txn.ID, in *transaction) {
 func (w *world) sendBatch(producer pulsarProducer, p *partition, in *transaction) {
 	var records []*record
 	var body []byte
+	sent := w.producerTime()
 	for range 1 + w.random.IntN(3) {
 		r := w.newRecord(p, in, 1)
 		records = append(records, r)
 		value := pulsarValue(w.pulsarVersion(records[0]), r)
-		single, err := proto.Marshal(&pulsarpb.SingleMessageMetadata{PartitionKey: keyOf(r), PayloadSize: new(int32(len(value)))})
+		single, err := proto.Marshal(&pulsarpb.SingleMessageMetadata{
+			PartitionKey: keyOf(r), EventTime: w.stamp(r, sent), PayloadSize: new(int32(len(value))),
+		})
 		w.must(err)
 		body = append(append(binary.BigEndian.AppendUint32(body, uint32(len(single))), single...), value...)
 	}
 	w.note("produce %v to %s in a batch of Pulsar's", records, p.name.Local)
-	producer.send(&pulsarpb.MessageMetadata{NumMessagesInBatch: new(int32(len(records))), SchemaVersion: w.pulsarVersion(records[0])}, body)
+	producer.send(&pulsarpb.MessageMetadata{
+		NumMessagesInBatch: new(int32(len(records))), PublishTime: new(uint64(sent)), SchemaVersion: w.pulsarVersion(records[0]),
+	}, body)
 	for _, r := range records {
 		w.store(p, r)
 	}
@@ -93,12 +98,14 @@ func (w *world) sendBatch(producer pulsarProducer, p *partition, in *transaction
 // sendChunks lets another producer come between the chunks. The message counts where its last chunk is.
 func (w *world) sendChunks(producer pulsarProducer, p *partition) {
 	const chunks = 3
-	r, sent := w.newRecord(p, nil, chunks), uint64(time.Now().UnixMilli())
+	r, sent := w.newRecord(p, nil, chunks), w.producerTime()
+	eventTime, sequence := w.stamp(r, sent), producer.Id()
 	w.note("produce %v to %s in chunks", r, p.name.Local)
 	value := pulsarValue(w.pulsarVersion(r), r)
 	for i := range chunks {
 		producer.send(&pulsarpb.MessageMetadata{
-			PartitionKey: keyOf(r), PublishTime: &sent, Uuid: &r.value, SchemaVersion: w.pulsarVersion(r),
+			PartitionKey: keyOf(r), PublishTime: new(uint64(sent)), EventTime: eventTime, SchemaVersion: w.pulsarVersion(r),
+			Uuid: &r.value, SequenceId: sequence,
 			ChunkId: new(int32(i)), NumChunksFromMsg: new(int32(chunks)), TotalChunkMsgSize: new(int32(len(value))),
 		}, value[i*len(value)/chunks:(i+1)*len(value)/chunks])
 		if i < chunks-1 && w.oneIn(2) {

@@ -47,6 +47,10 @@ type record struct {
 	stored     time.Time
 	offset     int64 // -1 until a client has seen it
 	txn        *transaction
+	chunked    bool
+
+	timestamp int64 // that Kafka's clients see, in ms
+	published int64 // the publish time that Pulsar's clients see, or less
 
 	retained bool // the topic's retention has kept it so far, so even a new reader gets it
 	hidden   bool // a rule has taken it from Kafka's readers
@@ -94,6 +98,7 @@ type reader struct {
 	active time.Time
 
 	fails bool // it is a share group whose workers fail on some records
+	byKey bool // it is a Key_Shared subscription
 
 	stream  bool             // it reads a scalable topic in order
 	reached map[string]int32 // by key: the last segment from which such a reader has got it
@@ -105,8 +110,10 @@ type place struct {
 	holds  bool             // the topic keeps new records for it
 	held   map[*record]bool // and has to keep these
 	offset int64            // that it has committed or stored; -1: none
+	// fetched is when a reader that stores its own offsets last ran. The topic keeps its place for fetchHold.
+	fetched time.Time
 
-	finished map[*record]bool // by a share group, which leaves next at 0
+	finished map[*record]bool // by a share group or a Key_Shared subscription, which leave next at 0
 }
 
 func (t *topic) addReader(kind readerKind) *reader {
@@ -177,6 +184,10 @@ func (r *reader) applyRules(t *topic, kafkasRetention bool) {
 		if expired {
 			at.holds, at.offset = false, -1
 		}
+		if r.kind == ownOffsets && time.Since(at.fetched) >= fetchHold-early {
+			at.holds = false
+			clear(at.held)
+		}
 		for held := range at.held {
 			withoutOffset := byOffset && at.offset < 0 && held.olderThan(offsetsRetention)
 			if expired || withoutOffset || byOffset && kafkasRetention || t.ttl > 0 && held.olderThan(t.ttl) {
@@ -232,15 +243,8 @@ type delivered struct {
 func (w *world) check(r *reader, p *partition, got []delivered) (records []*record) {
 	w.t.Helper()
 	for _, d := range got {
-		i := slices.IndexFunc(p.records, func(r *record) bool { return r.value == d.value && r.key == d.key })
-		if i < 0 {
-			w.t.Fatalf("the %s %s got %.40q with the key %q from %s, which nobody has sent", r.kind, r.name, d.value, d.key, p.name.Local)
-		}
-		record := p.records[i]
-		if !record.is(committed) {
-			w.t.Fatalf("the %s %s got %v of a transaction that has not committed", r.kind, r.name, record)
-		}
-		if len(records) > 0 && records[len(records)-1].number >= i {
+		record := w.identify(r, p, d)
+		if len(records) > 0 && records[len(records)-1].number >= record.number {
 			w.t.Fatalf("the %s %s got %v after %v", r.kind, r.name, record, records[len(records)-1])
 		}
 		w.learnOffset(p, record, d.offset)
@@ -255,6 +259,19 @@ func (w *world) check(r *reader, p *partition, got []delivered) (records []*reco
 		}
 	}
 	return records
+}
+
+// identify returns the record that a reader has got, which must be one that it may get.
+func (w *world) identify(r *reader, p *partition, d delivered) *record {
+	w.t.Helper()
+	i := slices.IndexFunc(p.records, func(r *record) bool { return r.value == d.value && r.key == d.key })
+	if i < 0 {
+		w.t.Fatalf("the %s %s got %.40q with the key %q from %s, which nobody has sent", r.kind, r.name, d.value, d.key, p.name.Local)
+	}
+	if !p.records[i].is(committed) {
+		w.t.Fatalf("the %s %s got %v of a transaction that has not committed", r.kind, r.name, p.records[i])
+	}
+	return p.records[i]
 }
 
 func (w *world) learnOffset(p *partition, r *record, offset int64) {
@@ -296,7 +313,7 @@ func (p *partition) remove(before int, fromSubscriptions bool) {
 // newRecord returns one that has not been sent. One of more than a chunk's size is a repetition of its name.
 func (w *world) newRecord(p *partition, txn *transaction, chunks int) *record {
 	w.serial++
-	r := &record{value: strings.Repeat(fmt.Sprintf("r%05d", w.serial), chunks), offset: -1, txn: txn}
+	r := &record{value: strings.Repeat(fmt.Sprintf("r%05d", w.serial), chunks), offset: -1, txn: txn, chunked: chunks > 1}
 	if !w.oneIn(4) {
 		r.key = pick(w, p.keys...)
 	}

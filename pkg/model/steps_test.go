@@ -17,7 +17,7 @@ const maxTopics, maxReaders = 3, 4
 func (w *world) step() {
 	t := pick(w, w.topics...)
 	p := pick(w, t.partitions...)
-	switch n := w.random.IntN(104); {
+	switch n := w.random.IntN(110); {
 	case n < 36:
 		w.produce(p, nil)
 	case n < 42:
@@ -42,6 +42,8 @@ func (w *world) step() {
 		w.deleteSome(p)
 	case n < 100:
 		w.createTopic()
+	case n < 106:
+		w.searchTime(p)
 	default:
 		w.stepWithStore()
 	}
@@ -60,8 +62,13 @@ func (w *world) finish() {
 		t.addReader(shareGroup)
 		t.addReader(shareGroup).fails = true
 		t.addReader(subscription)
+		t.addReader(subscription).byKey = true
 		for _, r := range t.readers {
-			w.readWith(t, r)
+			if r.byKey {
+				w.readByKey(t, r, true)
+			} else {
+				w.readWith(t, r)
+			}
 		}
 	}
 }
@@ -172,14 +179,17 @@ func (w *world) abortAll() {
 
 func (w *world) read(t *topic) {
 	if len(t.readers) == 0 || len(t.readers) < maxReaders && w.oneIn(3) {
-		r := t.addReader(pick(w, subscription, group, group, shareGroup, assigned, ownOffsets))
+		r := t.addReader(pick(w, subscription, subscription, group, group, shareGroup, assigned, ownOffsets))
 		r.fails = r.kind == shareGroup && w.oneIn(2)
+		r.byKey = r.kind == subscription && w.oneIn(2)
 	}
 	w.readWith(t, pick(w, t.readers...))
 }
 
 func (w *world) readWith(t *topic, r *reader) {
 	switch {
+	case r.byKey:
+		w.readByKey(t, r, w.oneIn(3))
 	case r.kind == subscription:
 		w.readByPulsar(t, r)
 	case w.kafka != nil && r.fails:

@@ -29,6 +29,7 @@ import (
 const (
 	day              = 24 * time.Hour
 	offsetsRetention = 4 * day
+	fetchHold        = time.Hour
 	stepsPerSeed     = 150
 )
 
@@ -146,7 +147,7 @@ func (w *world) start(listener bool) {
 		o.Rules.DeleteInactive, o.Rules.InactiveCheck, o.Rules.SweepInterval = true, check, check
 		o.Compaction.Check, o.Compaction.KeepTombstones = check, day
 		o.Load.ReportEvery, o.Transactions.AdoptInterval = check, time.Minute
-		o.Topic.Backlog.TTLCheck, o.Topic.Backlog.QuotaCheck = check, check
+		o.Topic.Backlog.TTLCheck, o.Topic.Backlog.QuotaCheck, o.Topic.Backlog.FetchHold = check, check, fetchHold
 		o.Scalable.Rules, o.Scalable.Interval = layout.DefaultRules(), check
 		o.Scalable.Rules.Enabled = false
 		if w.brokerKeepsForEver {
