@@ -14,7 +14,6 @@ for unit in "$from"/systemd/*.in; do
 done
 cp $from/systemd/sysusers.conf "$stage/lib/sysusers.d/geminga.conf"
 cp -R README.md LICENSE docs "$doc"
-rm "$doc/docs/reference/report.html" # half a megabyte that nobody needs to run a broker
 cp -R deploy/conf deploy/observability "$doc/deploy"
 day=$(git log -1 --no-show-signature --format=%cs 2>/dev/null || date -u +%F)
 "$2/manual" -date "$day" -out "$stage/share" "$2/brokerd" "$2/bookied" "$2/geminga"
