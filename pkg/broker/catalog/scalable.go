@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -138,6 +139,13 @@ func (st *ScalableTopics) CheckNotReplicated(ctx context.Context, name naming.To
 	return err
 }
 
+// ReplicatedIntoError refuses the migration of a topic that gets messages from another cluster.
+func ReplicatedIntoError(name naming.TopicName, cluster string) error {
+	return fmt.Errorf("the cluster %q replicates into %s. End that replication there, and then confirm it here with "+
+		"DELETE /admin/v2/persistent/%s/%s/replicationSource/%s: %w",
+		cluster, name, name.NamespaceName(), url.PathEscape(name.Local), cluster, ErrNotReplicable)
+}
+
 // BeginMigration gives a topic that exists a record, with the change that replaces its partitions by segments.
 func (st *ScalableTopics) BeginMigration(ctx context.Context, name naming.TopicName, buckets int) error {
 	c := st.catalog
@@ -183,6 +191,8 @@ func (st *ScalableTopics) whileMigratable(ctx context.Context, name naming.Topic
 			return guard, fmt.Errorf("%s: %w", name, ErrNoSuchTopic)
 		case managedledger.OffsetsInUse(item.Value):
 			return guard, fmt.Errorf("%s: %w", name, ErrKafkaUses)
+		case topic.ActiveSource(item.Value) != "":
+			return guard, ReplicatedIntoError(name, topic.ActiveSource(item.Value))
 		default:
 			guard = guard.If(key, item.Version)
 		}

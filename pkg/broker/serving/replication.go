@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/naming"
@@ -104,7 +105,13 @@ func (p *Producer) admitReplicator(from, to string) {
 			"topic", lt.FullName, "producer", r.Name, "reason", err)
 		p.checkPolicies()
 	}
+	maybeSegment := lt.maybeSegment()
 	lt.runBlocking(func(ctx context.Context) error {
+		if maybeSegment {
+			if _, err := ts.catalog.Scalable.Get(ctx, lt.Name); err == nil {
+				return fmt.Errorf("%s: %w", lt.Name.Partitioned().AsScalable(), catalog.ErrNotReplicable)
+			}
+		}
 		return ts.catalog.Authorizer.Authorize(ctx, r.Identity, authz.OnTopic(authz.Replicate, lt.Name, ""))
 	}, ordinary, func() {
 		r.Source, p.Replicator, p.FromGeminga = from, true, fromGeminga

@@ -44,6 +44,15 @@ func (m *ManagedLedger) NextIndex() uint64 { return m.list.info.NextIndex }
 // ReplicationState returns what Keeper.Replication gave when the list was last stored.
 func (m *ManagedLedger) ReplicationState() json.RawMessage { return m.list.info.Replication }
 
+// ReplicationStateIn is ManagedLedger.ReplicationState for the value of a topic's key. It is nil if that cannot be read.
+func ReplicationStateIn(value []byte) json.RawMessage {
+	info, err := ledgerlist.Decode(value)
+	if err != nil {
+		return nil
+	}
+	return info.Replication
+}
+
 // SaveReplicationState stores the list. done runs when that is stored, and never if the managed ledger ends first.
 func (m *ManagedLedger) SaveReplicationState(done func()) {
 	m.assertCurrent()

@@ -11,6 +11,8 @@ type Watermark struct {
 	Log        string `json:"log,omitempty"` // see KeyLog
 	// Since is where the entries of the other cluster's present log begin here, if it has had an earlier one.
 	Since ledger.Position `json:"since,omitzero"`
+	// Ended says that no replicator of the other cluster has come since an administrator reset the watermark, or a move ended.
+	Ended bool `json:"ended,omitempty"`
 
 	admitted ledger.Position // with the entries in flight
 	inFlight int
@@ -39,6 +41,7 @@ func (w *Watermark) Admit(p ledger.Position, published uint64) (v Verdict) {
 		v = Restart
 	}
 	w.admitted, w.LatestTime = p, max(w.LatestTime, published)
+	w.Ended = false
 	w.inFlight++
 	return v
 }

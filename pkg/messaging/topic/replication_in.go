@@ -2,9 +2,13 @@ package topic
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
+	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/replication"
@@ -72,11 +76,11 @@ func (r *Replication) Expect(cluster, log string, done func(error)) {
 			w.Since = r.next()
 		}
 		w.Reset()
-	case r.saving == 0:
+	case r.saving == 0 && !w.Ended:
 		done(nil)
 		return
 	}
-	w.Log = log
+	w.Log, w.Ended = log, false
 	r.save(done)
 }
 
@@ -88,7 +92,20 @@ func (r *Replication) ResetSource(cluster string, done func(error)) {
 		return
 	}
 	w.Reset()
+	w.Ended = true
 	r.save(done)
+}
+
+// ActiveSource returns a cluster that replicates into a topic, or "". value is that of the topic's key.
+func ActiveSource(value []byte) string {
+	var state replicationState
+	_ = json.Unmarshal(managedledger.ReplicationStateIn(value), &state) // most topics have none
+	for _, cluster := range slices.Sorted(maps.Keys(state.Sources)) {
+		if !state.Sources[cluster].Ended {
+			return cluster
+		}
+	}
+	return ""
 }
 
 func (r *Replication) connect(cluster string, p *Producer) {

@@ -42,6 +42,9 @@ func (r *Replication) EndMove(cluster string, done func(error)) {
 		done(err)
 		return
 	}
+	if w := r.state.Sources[cluster]; w != nil {
+		w.Ended = true
+	}
 	r.state.Move = nil
 	r.moving.Store(false)
 	r.save(done)
