@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/apache/pulsar-client-go/pulsar"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"geminga/integration/internal/testkit"
 	"geminga/pkg/messaging/replication"
@@ -60,6 +62,72 @@ func largest(t *testing.T, from, to *region) {
 			t.Errorf("message %d has %d bytes, want %d", i, len(m.Payload()), want[i])
 		}
 	}
+}
+
+// fitsTheSameLimit gives a topic a maxMessageSize of 1,000 bytes in both regions, and sends the 50 sizes up to largest.
+func fitsTheSameLimit(t *testing.T, name string, from, to *region, largest int, send func(value []byte) error) {
+	for _, r := range []*region{to, from} {
+		r.create(restPath(name)+"/partitions?createLocalTopicOnly=true", "1")
+		r.must("POST", restPath(name)+"/maxMessageSize", "1000")
+	}
+	const count = 50
+	for size := largest - count + 1; size <= largest; size++ {
+		testkit.AllSucceed(t, send(make([]byte, size)))
+	}
+	for i, m := range to.receive(pulsar.ConsumerOptions{Topic: name, SubscriptionName: "s"}, count) {
+		if want := largest - count + 1 + i; len(m.Payload()) != want {
+			t.Errorf("message %d has %d bytes, want %d", i, len(m.Payload()), want)
+		}
+	}
+}
+
+func sameTopicLimit(t *testing.T, from, to *region) {
+	const name = "persistent://acme/plain/limited"
+	producer := sync.OnceValue(func() pulsar.Producer { // once the topic exists
+		return testkit.Must[pulsar.Producer](t)(from.client.CreateProducer(pulsar.ProducerOptions{
+			Topic: name, Name: "p", DisableBatching: true, SendTimeout: time.Minute,
+		}))
+	})
+	fitsTheSameLimit(t, name, from, to, 970, func(value []byte) error {
+		_, err := producer().Send(t.Context(), &pulsar.ProducerMessage{Payload: value})
+		return err
+	})
+	producer().Close()
+}
+
+func sameBatchLimit(t *testing.T, from, to *region, kafka string) {
+	producer := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(kafka), kgo.DefaultProduceTopic("limited-batches"),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0)))
+	defer producer.Close()
+	const batchOverhead = 70
+	fitsTheSameLimit(t, "persistent://acme/plain/limited-batches", from, to, 1000-batchOverhead, func(value []byte) error {
+		return producer.ProduceSync(testkit.Deadline(t, time.Minute), kgo.SliceRecord(value)).FirstErr()
+	})
+}
+
+// migrateTarget replicates in one direction, so the target's own policies say nothing of it.
+func migrateTarget(t *testing.T, from, to *region) {
+	const name, migrate = "persistent://acme/one-way/t", "scalable/acme/one-way/t/migrate?force=true"
+	share("one-way", false, from)
+	share("one-way", false, to)
+	from.must("POST", "namespaces/acme/one-way/replication", namesOf([]*region{from, to}))
+	from.publish(name, "before")
+	to.receive(pulsar.ConsumerOptions{Topic: name, SubscriptionName: "s"}, 1)
+	status, text := testkit.AdminCall(t.Context(), to.broker, "POST", migrate, "")
+	if status < 400 || status >= 500 || !strings.Contains(text, "replicates into") {
+		t.Fatalf("the migration gets %d %s", status, text)
+	}
+	from.publish(name, "after")
+	if got := textOf(to.receive(pulsar.ConsumerOptions{Topic: name, SubscriptionName: "s"}, 1)); got != "after" {
+		t.Error(got)
+	}
+
+	from.must("POST", "namespaces/acme/one-way/replication", namesOf([]*region{from}))
+	testkit.AwaitTrue(t, "the migration after the replication has ended", func() bool {
+		to.must("DELETE", restPath(name)+"/replicationSource/"+from.name, "")
+		status, _ := testkit.AdminCall(t.Context(), to.broker, "POST", migrate, "")
+		return status < 300
+	})
 }
 
 func oddNames(t *testing.T, from, to *region) {

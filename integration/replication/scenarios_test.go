@@ -27,6 +27,9 @@ func TestTwoGemingas(t *testing.T) {
 	scenarios(t, east, west, kafka[0])
 
 	t.Run("the command line", func(t *testing.T) { commandLine(t, east, west) })
+	t.Run("the same maxMessageSize on both topics", func(t *testing.T) { sameTopicLimit(t, east.in(t), west.in(t)) })
+	t.Run("the same max.message.bytes on both topics", func(t *testing.T) { sameBatchLimit(t, east.in(t), west.in(t), kafka[0]) })
+	t.Run("a target is not made scalable", func(t *testing.T) { migrateTarget(t, east.in(t), west.in(t)) })
 	t.Run("Kafka's batches stay as they are", func(t *testing.T) {
 		const name = "persistent://acme/plain/records"
 		east.must("PUT", restPath(name)+"/partitions", "1")
@@ -65,6 +68,7 @@ func TestWithPulsar(t *testing.T) {
 			kafka := freeAddr(t)
 			ours, theirs := startGeminga(t, "geminga", kafkaSets(kafka)...), startPulsar(t, "pulsar", version)
 			scenarios(t, ours, theirs, kafka)
+			t.Run("the same maxMessageSize on both topics", func(t *testing.T) { sameTopicLimit(t, theirs.in(t), ours.in(t)) })
 			t.Run("encryption is required there", func(t *testing.T) { encrypted(t, ours.in(t), theirs.in(t)) })
 			t.Run("global topic policies", func(t *testing.T) {
 				const events = "persistent://acme/plain/__change_events"

@@ -15,6 +15,8 @@
 //
 //   - An entry is acknowledged here only after its receipt, and entries are sent in order. After any error nothing more is sent
 //     on that producer, and a new one starts at the first entry without a receipt (TestNothingPassesARefusedEntry).
+//   - What a topic accepts fits into another Geminga's topic that has the same limits (sizes_test.go). The exception is a converted
+//     Kafka batch that exceeds the brokers' maxMessageSize even when it is compressed.
 //   - A replicator keeps no message. What it cannot send now it reads again, so a cluster that is down costs no memory, and a
 //     slow one the buffers of its connections (TestSlowPeerCostsBoundedMemory).
 //

@@ -110,7 +110,7 @@ func TestNoPolicyRefusesTheBacklogOfAMove(t *testing.T) {
 			for _, entry := range [][2]string{{"7:0", "7:0"}, {"7:1", client.ErrProducerClosed.Error()}} {
 				m := fromOld(entry[0], 1000)
 				m.DeliverAtTime = new(int64(5000))
-				old.write(check[[]byte](t)(entryformat.AppendSection(nil, m, make([]byte, 200))), false, entry[1])
+				old.write(check[[]byte](t)(entryformat.AppendSection(nil, m, make([]byte, 1000))), false, entry[1])
 			}
 		})
 	}

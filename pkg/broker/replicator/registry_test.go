@@ -28,9 +28,12 @@ const (
 )
 
 // pairWithRegistries also returns a function that sends values to east, in one of Kafka's batches.
-func pairWithRegistries(t *testing.T) (east, west *region, send func(...[]byte)) {
+func pairWithRegistries(t *testing.T, change ...func(*brokertest.Options)) (east, west *region, send func(...[]byte)) {
 	shop, fronts := naming.NamespaceName{Tenant: "acme", Namespace: "shop"}, map[string]*kafka.Frontend{}
 	east, west = pair(t, func(o *brokertest.Options) {
+		for _, f := range change {
+			f(o)
+		}
 		fronts[o.ClusterName] = kafka.New(kafka.Options{
 			Listeners: []kafka.Listener{{Name: "PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0"}},
 			Namespace: shop, ClusterID: func(context.Context) string { return "test" },

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topicstats"
@@ -210,7 +211,7 @@ func (r *replicator) send(at ledger.Position, entry []byte) bool {
 		r.kafka = s.pipe.Broker().Features.GetSupportsKafkaBatches()
 		if !r.kafka {
 			converted, ready := r.asPulsarEntry(s, at, entry)
-			return ready && r.send(at, converted)
+			return ready && r.send(at, kafkabatch.Shrink(converted, s.pipe.MaxMessageSize()))
 		}
 		if !s.announcedKafka || !r.idsCompared(s) {
 			return false

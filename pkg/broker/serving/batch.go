@@ -46,7 +46,7 @@ func (p *Producer) Add(loop int, now time.Time, m *topic.Message, meta *entryfor
 	b.bytes += len(m.Payload.Data)
 	b.count += int64(m.Messages)
 	added = &b.messages[len(b.messages)-1]
-	added.Producer, added.Refused = p.InTopic, refusalOf(lt.policies.Load(), meta, len(m.Payload.Data))
+	added.Producer, added.Refused = p.InTopic, p.refusalOf(meta, m.Payload.Data)
 	if lt.tooLargeToReplicate(meta, len(m.Payload.Data)) {
 		added.Refused = refusal.TooLargeToReplicate
 	}

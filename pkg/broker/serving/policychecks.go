@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/policy"
+	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/subscription"
 )
 
@@ -39,17 +40,33 @@ func (lt *Loaded) subscribeRate() *SubscribeRate {
 	return &lt.topics.dynamic.Load().SubscribeRate
 }
 
-// refusalOf checks a message against the policies, on its loop. Chunks are as large as the broker's limit allows, so the
-// topic's maxMessageSize does not apply to them.
-func refusalOf(p *policy.Policies, m *entryformat.Metadata, size int) refusal.Reason {
-	switch delay, most := p.DelayedDelivery, p.MaxMessageSize; {
-	case p.EncryptionRequired && !m.Encrypted:
+// refusalOf checks a message against the policies, on its loop.
+func (p *Producer) refusalOf(m *entryformat.Metadata, entry []byte) refusal.Reason {
+	policies := p.Loaded.policies.Load()
+	switch delay, most := policies.DelayedDelivery, policies.MaxMessageSize; {
+	case policies.EncryptionRequired && !m.Encrypted:
 		return refusal.NotEncrypted
-	case most != nil && *most > 0 && size > int(*most) && m.Chunks == 0:
+	case most != nil && *most > 0 && p.exceeds(int(*most), m, entry):
 		return refusal.TooLarge
 	case m.DeliverAt > 0 && delay != nil && delay.Active && delay.MaxMillis > 0 &&
 		m.DeliverAt-int64(m.PublishTime) > delay.MaxMillis:
 		return refusal.TooLate
 	}
 	return 0
+}
+
+// exceeds reports that an entry is too large for a topic's maxMessageSize. A copy from another cluster passes whenever its original
+// has passed the same limit there, because a refused copy stops the replication of the topic.
+func (p *Producer) exceeds(most int, m *entryformat.Metadata, entry []byte) bool {
+	switch {
+	case len(entry) <= most:
+		return false
+	case m.Chunks != 0: // clients make chunks as large as the broker's limit allows
+		return false
+	case !m.Replicated:
+		return true
+	case p.FromGeminga && !m.KafkaBatch && kafkabatch.MayBeConverted(entry): // the size of the original batch is unknown here
+		return false
+	}
+	return len(entry) > most+replication.CopyRoom
 }

@@ -44,6 +44,32 @@ func MayBeConverted(entry []byte) bool {
 	return section.Parse(entry) == nil && bytes.HasPrefix(section.Metadata, []byte("\x0a\x05"+producerName))
 }
 
+// Shrink compresses a converted batch with Zstandard if its body has more than most bytes. Conversion adds some bytes to each
+// record, so a batch that was within a broker's maxMessageSize can exceed it afterwards. The result may still be too large.
+func Shrink(entry []byte, most int) []byte {
+	var section entryformat.Section
+	if section.Parse(entry) != nil || len(section.Body) <= most {
+		return entry
+	}
+	var meta pulsarpb.MessageMetadata
+	if proto.Unmarshal(section.Metadata, &meta) != nil || meta.NumMessagesInBatch == nil ||
+		meta.GetCompression() == pulsarpb.CompressionType_ZSTD {
+		return entry
+	}
+	plain, err := entryformat.Decompress(meta.GetCompression(), section.Body, meta.GetUncompressedSize())
+	if err != nil {
+		return entry
+	}
+	body, err := appendDeflated(nil, Zstd, plain)
+	if err != nil || len(body) >= len(section.Body) {
+		return entry
+	}
+	meta.Compression = pulsarpb.CompressionType_ZSTD.Enum()
+	brokerEntry := entry[:len(entry)-len(entryformat.CutBrokerEntry(entry))]
+	out, _ := entryformat.AppendSection(slices.Clone(brokerEntry), &meta, body) // the required fields were parsed
+	return out
+}
+
 // Converted is a result of ToPulsar, or an entry of a Pulsar producer, whose values can be replaced.
 type Converted struct {
 	Messages []Message

@@ -67,18 +67,18 @@ type Copy struct {
 // CopyOverhead is the most by which a copy is larger than its entry, apart from the cluster's name.
 const CopyOverhead = 160
 
-// A client takes frames of maxMessageSize and 10 KiB, which must also hold the command of a delivery. The copy of an entry needs
-// room for CopyOverhead and for a cluster's name besides.
-const (
-	deliverable = 10<<10 - 48
-	copyRoom    = 464
-)
+// CopyRoom is the most by which a copy is larger than what its producer has sent. It covers CopyOverhead, the cluster's name, and
+// the metadata that a Kafka batch gets when it is stored.
+const CopyRoom = 464
+
+// A client takes frames of maxMessageSize and 10 KiB, which must also hold the command of a delivery.
+const deliverable = 10<<10 - 48
 
 // TooLarge reports that an entry could not be delivered to a consumer: a copy as it is, and any other entry once it has been
 // copied.
 func TooLarge(size, maxMessageSize int, isCopy bool) bool {
 	if !isCopy {
-		size += copyRoom
+		size += CopyRoom
 	}
 	return size > maxMessageSize+deliverable
 }
