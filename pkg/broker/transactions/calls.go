@@ -44,6 +44,7 @@ type call struct {
 	id          txn.ID
 	producer    txn.Producer
 	commit, add bool
+	repeats     bool
 	role        string
 }
 
@@ -54,7 +55,11 @@ func (c *call) fields(f *recordcodec.Codec) {
 	f.Flag(&c.producer.Kafka)
 	recordcodec.Number(f, &c.producer.ID)
 	recordcodec.Number(f, &c.producer.Epoch)
-	f.Flag(&c.commit)
+	if c.kind == verifyCall { // older builds read this flag as commit, which they ignore here
+		f.Flag(&c.repeats)
+	} else {
+		f.Flag(&c.commit)
+	}
 	f.Flag(&c.add)
 	f.Text(&c.role)
 }

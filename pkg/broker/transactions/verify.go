@@ -21,7 +21,7 @@ func (s *Service) Verify(q txn.Question, done func(txn.Answer, error)) {
 
 // VerifyFor asks a transaction's coordinator, on whatever broker, about a participant. The question's own names are not used.
 func (s *Service) VerifyFor(ctx context.Context, of txnstate.Participant, q txn.Question) (txn.Answer, error) {
-	c := &call{kind: verifyCall, participant: of, id: q.ID, producer: q.Producer, add: q.Add, role: q.Role}
+	c := &call{kind: verifyCall, participant: of, id: q.ID, producer: q.Producer, add: q.Add, role: q.Role, repeats: q.Repeats}
 	if c.coordinator() >= txnstate.Coordinators || c.id.Least == 0 && !c.producer.Kafka || c.tooLong() {
 		return txn.Answer{State: txn.Unknown}, nil
 	}
@@ -29,7 +29,7 @@ func (s *Service) VerifyFor(ctx context.Context, of txnstate.Participant, q txn.
 }
 
 func (s *Service) verifyHere(ctx context.Context, c *call) (txn.Answer, error) {
-	q := txnstate.Question{Participant: c.participant, Serial: c.id.Least, Producer: c.kafkaProducer()}
+	q := txnstate.Question{Participant: c.participant, Serial: c.id.Least, Producer: c.kafkaProducer(), Repeats: c.repeats}
 	q.Add = c.add && q.Serial == 0
 	if q.Add {
 		q.Writer = s.Caller(auth.Identity{Role: c.role})

@@ -39,6 +39,7 @@ var txnCodes = []errorCode{
 	{txnstate.ErrOtherRole, pulsarpb.ServerError_TransactionNotFound},
 	{transactions.ErrNoCoordinator, pulsarpb.ServerError_TransactionNotFound},
 	{txnstate.ErrCommitted, pulsarpb.ServerError_InvalidTxnStatus},
+	{txnstate.ErrDuplicate, pulsarpb.ServerError_TransactionConflict},
 	{txnstate.ErrLimit, pulsarpb.ServerError_NotAllowedError},
 	{txnstate.ErrBadName, pulsarpb.ServerError_NotAllowedError},
 	{errNoAction, pulsarpb.ServerError_NotAllowedError},

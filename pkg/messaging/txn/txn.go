@@ -37,6 +37,8 @@ type Question struct {
 	// Add makes the topic a participant, and begins the producer's transaction if need be (KIP-890). Role is the writer's.
 	Add  bool
 	Role string
+	// Repeats says that the subscription is only to acknowledge what is acknowledged already.
+	Repeats bool
 }
 
 // State is what a coordinator knows of a transaction.

@@ -40,6 +40,8 @@ type transaction struct {
 	Transaction
 	has     map[Participant]bool
 	begunOn time.Time // see Caller.Connected; not stored
+	// acksNew tells by the name of a subscription whether anything new is acknowledged, in any topic. It is not stored.
+	acksNew map[string]bool
 }
 
 // tally counts by role.

@@ -35,6 +35,9 @@ func (c *Coordinator) End(who Caller, serial uint64, commit bool) error {
 	switch t, err := c.lookUp(who, serial); {
 	case err != nil:
 		return err
+	case t.Status == Open && commit && c.transactions[serial].onlyRepeats():
+		c.decide(c.transactions[serial], false, ByClient, 0)
+		return ErrDuplicate
 	case t.Status == Open:
 		c.decide(c.transactions[serial], commit, ByClient, 0)
 	case t.Status.Commits() != commit:

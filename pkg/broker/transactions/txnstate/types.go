@@ -29,6 +29,8 @@ var (
 	ErrBadTimeout = errors.New("transaction.timeout.ms is not positive, or exceeds the broker's kafkaTransactionMaxTimeoutMs")
 	ErrBadName    = errors.New("a name is empty or longer than 4096 bytes")
 	ErrLimit      = errors.New("a limit of transactions is reached")
+	// ErrDuplicate refuses the commit of a transaction that has processed a message a second time.
+	ErrDuplicate = errors.New("the transaction has been aborted, because its messages are acknowledged already")
 	// ErrEnding says that the producer's last transaction has not finished. Repeat the request after the next Finish of it.
 	ErrEnding = errors.New("the producer's last transaction is ending")
 	// ErrOldConnection refuses an end that may have been meant for an earlier transaction, and was delayed.

@@ -10,6 +10,8 @@ type Question struct {
 	// Add makes the one who asks a participant of a Kafka producer's transaction, if Writer owns that (KIP-890).
 	Add    bool
 	Writer Caller
+	// Repeats says that a subscription is only to acknowledge what is acknowledged already. See ErrDuplicate.
+	Repeats bool
 }
 
 // Verify returns the transaction, without its members, if it is open and has the participant. With ErrCommitted and ErrAborted it
@@ -22,6 +24,8 @@ func (c *Coordinator) Verify(now time.Time, q Question) (Transaction, error) {
 		err = endedError(t)
 	case !c.transactions[t.Serial].has[q.Participant]:
 		err = ErrNotParticipant
+	case q.Participant.Kind == Subscription:
+		c.transactions[t.Serial].noteAck(q.Participant.Name, q.Repeats)
 	}
 	t.Members = nil
 	return t, err
@@ -49,4 +53,22 @@ func (c *Coordinator) asked(now time.Time, q Question) (Transaction, error) {
 		return Transaction{}, err
 	}
 	return Transaction{}, ErrNotOpen
+}
+
+// noteAck records whether an acknowledgement in one of a subscription's topics is new.
+func (t *transaction) noteAck(subscription string, repeats bool) {
+	if t.acksNew == nil {
+		t.acksNew = map[string]bool{}
+	}
+	t.acksNew[subscription] = t.acksNew[subscription] || !repeats
+}
+
+// onlyRepeats reports that all acknowledgements for some subscription have repeated earlier ones.
+func (t *transaction) onlyRepeats() bool {
+	for _, isNew := range t.acksNew {
+		if !isNew {
+			return true
+		}
+	}
+	return false
 }
