@@ -63,14 +63,26 @@ public class Checks {
     check("scalable-topics/buckets", Checks::buckets);
     check("scalable-topics/migration", name -> migration(name, partitioned(name)));
     check("scalable-topics/migration-without-partitions", name -> migration(name, "persistent://" + name));
+    check("scalable-topics/migration-under-a-stream", Checks::migrationUnderStream);
     check("scalable-topics/older-api", Checks::olderApi);
     check("scalable-topics/admin", Checks::administration);
+    check("scalable-topics/compacted-split", name -> compacted(name, false, 1));
+    check("scalable-topics/compacted-migration", name -> compacted(name, true, 1));
+    check("scalable-topics/compacted-two-consumers", name -> compacted(name, false, 2));
+    check("scalable-topics/delayed-message", Checks::delayedMessage);
+    check("scalable-topics/incomplete-chunks", Checks::incompleteChunks);
+    check("scalable-topics/seek-with-consumers", Checks::seekWithConsumers);
     check("reader/checkpoint", Checks::checkpoint);
     check("reader/checkpoint-group", Checks::checkpointGroup);
+    check("reader/checkpoint-group-at-latest", Checks::checkpointGroupAtLatest);
     check("pattern/namespace", Checks::namespace);
     check("dead-letter/queue", Checks::deadLetters);
     check("schema-primitive/across-a-split", Checks::schema);
     check("transactions/persistent", name -> transactions("persistent://" + name, false));
+    check("transactions/stream-acknowledges-segments", name -> acknowledgesInTransactions(scalable(name, 2)));
+    check("transactions/stream-acknowledges-partitions", name -> acknowledgesInTransactions(partitioned(name)));
+    check("transactions/stream-acknowledges-twice", Checks::acknowledgesTwice);
+    check("transactions/abort-in-a-sealed-segment", Checks::abortInSealedSegment);
     if (System.getenv("KILL_URL") != null) check("reconnect/kill", Checks::kill);
     System.exit(0);
   }
@@ -282,6 +294,17 @@ public class Checks {
     equal(false, admin.topics().getPartitionedTopicList(NAMESPACE).contains(topic));
   }
 
+  static void migrationUnderStream(String name) throws Exception {
+    String topic = partitioned(name);
+    try (var one = stream(topic, "one"); var two = stream(topic, "two"); var writer = new Writer(topic)) {
+      writer.send(10);
+      writer.begin(10);
+      topics.migrateToScalable(topic, false);
+      writer.send(10);
+      expect(0, 30, true, acking(one), acking(two));
+    }
+  }
+
   static void olderApi(String name) throws Exception {
     scalable(name, 1);
     try (var older = org.apache.pulsar.client.api.PulsarClient.builder().serviceUrl(System.getenv("PULSAR_URL")).build()) {
@@ -313,6 +336,107 @@ public class Checks {
     equal(false, topics.listScalableTopics(NAMESPACE).contains(topic));
   }
 
+  static int rest(String method, String path, String body) throws Exception {
+    var request = HttpRequest.newBuilder(URI.create(System.getenv("PULSAR_HTTP_URL") + "/admin/v2/" + path))
+        .header("Content-Type", "application/json").method(method, HttpRequest.BodyPublishers.ofString(body));
+    return HttpClient.newBuilder().followRedirects(HttpClient.Redirect.NORMAL).build()
+        .send(request.build(), HttpResponse.BodyHandlers.discarding()).statusCode();
+  }
+
+  /** Returns when the first round exists only in compacted form. A checkpoint consumer reads only the log. */
+  static void awaitTrimmed(String topic) throws Exception {
+    for (long end = System.nanoTime() + PATIENCE.toNanos(); System.nanoTime() < end; ) {
+      admin.namespaces().unload(NAMESPACE); // closes the last ledger
+      try (var reader = client.newCheckpointConsumer(Schema.string()).topic(topic).startPosition(Checkpoint.earliest()).create()) {
+        if (reader.receive(QUIET) == null) return;
+      }
+      topics.getStats(topic);
+      Thread.sleep(1500);
+    }
+    throw new AssertionError("the log is not trimmed");
+  }
+
+  /** All keys have a value in a sealed segment whose log is gone, and two have a newer one in its children. */
+  static void compacted(String name, boolean migrate, int consumers) throws Exception {
+    String topic = "topic://" + name;
+    if (migrate) admin.topics().createNonPartitionedTopic("persistent://" + name);
+    else scalable(name, 1);
+    equal(204, rest("POST", "persistent/" + name + "/compactionThreshold", "1"));
+    equal(204, rest("POST", "persistent/" + name + "/retention", "{\"retentionTimeInMinutes\":0,\"retentionSizeInMB\":0}"));
+    try (var writer = new Writer(migrate ? "persistent://" + name : topic)) {
+      writer.send(1);
+    }
+    if (migrate) topics.migrateToScalable(topic, false);
+    else topics.splitSegment(topic, 0);
+    awaitTrimmed(topic);
+    Map<String, String> want = new TreeMap<>(), got = new TreeMap<>();
+    try (var producer = client.newProducer(Schema.string()).topic(topic).create()) {
+      for (int key = 0; key < KEYS; key++) {
+        want.put("k" + key, "k" + key + ":" + (key < 2 ? 1 : 0));
+        if (key < 2) producer.newMessage().key("k" + key).value("k" + key + ":1").send();
+      }
+    }
+    List<CompletableFuture<StreamConsumer<String>>> joining = new ArrayList<>();
+    for (int i = 0; i < consumers; i++) {
+      joining.add(client.newStreamConsumer(Schema.string()).topic(topic).subscriptionName("table").readCompacted(true)
+          .subscriptionInitialPosition(SubscriptionInitialPosition.EARLIEST).subscribeAsync());
+    }
+    try {
+      for (long i = 0, end = System.nanoTime() + PATIENCE.toNanos(); !got.equals(want) && System.nanoTime() < end; i++) {
+        Message<String> m = acking(joining.get((int) (i % consumers)).get()).receive(Duration.ofMillis(20));
+        if (m != null) got.put(m.value().split(":")[0], m.value());
+      }
+      equal(want, got);
+    } finally {
+      for (var consumer : joining) consumer.thenAccept(c -> c.async().close());
+    }
+  }
+
+  /** Two consumers share the only segment. As with one consumer, a delay has no effect on a stream. */
+  static void delayedMessage(String name) throws Exception {
+    String topic = scalable(name, 1);
+    try (var one = stream(topic, "one"); var two = stream(topic, "two"); var writer = new Writer(topic)) {
+      writer.send(1);
+      expect(0, 1, true, acking(one), acking(two));
+      writer.producer.newMessage().key("k0").value("delayed:0").deliverAfter(Duration.ofHours(1)).send();
+      topics.splitSegment(topic, 0);
+      writer.send(1);
+      expect(1, 2, true, acking(one), acking(two));
+    }
+  }
+
+  /** A split meets a message of many chunks. Its first chunks stay in the sealed segment, and the client sends it again. */
+  static void incompleteChunks(String name) throws Exception {
+    String topic = scalable(name, 1);
+    try (var consumer = stream(topic, "one"); var writer = new Writer(topic);
+        var chunking = client.newProducer(Schema.string()).topic(topic).batchingPolicy(BatchingPolicy.ofDisabled())
+            .chunkingPolicy(ChunkingPolicy.builder().enabled(true).chunkSize(1000).build()).create()) {
+      writer.send(1);
+      expect(0, 1, true, acking(consumer));
+      equal(204, rest("POST", "persistent/" + name + "/publishRate",
+          "{\"publishThrottlingRateInMsg\":100,\"publishThrottlingRateInByte\":100000}"));
+      long before = topics.getSegmentStats(topic, 0).getStorageSize();
+      var sent = chunking.async().newMessage().key("k0").value("x".repeat(400_000) + ":0").send();
+      while (topics.getSegmentStats(topic, 0).getStorageSize() == before) Thread.sleep(10);
+      topics.splitSegment(topic, 0);
+      equal(204, rest("DELETE", "persistent/" + name + "/publishRate", ""));
+      sent.get(60, TimeUnit.SECONDS);
+      writer.send(1);
+      expect(1, 2, true, acking(consumer));
+    }
+  }
+
+  static void seekWithConsumers(String name) throws Exception {
+    String topic = scalable(name, 1);
+    try (var consumer = stream(topic, "one"); var writer = new Writer(topic)) {
+      writer.send(1);
+      topics.splitSegment(topic, 0);
+      writer.send(1);
+      expect(0, 2, true, acking(consumer));
+      refused("stop them", unused -> topics.seekSubscription(topic, "stream", 1));
+    }
+  }
+
   static void checkpoint(String name) throws Exception {
     String topic = scalable(name, 2);
     var builder = client.newCheckpointConsumer(Schema.string()).topic(topic);
@@ -339,6 +463,30 @@ public class Checks {
       topics.splitSegment(topic, 0);
       writer.send(3);
       expect(0, 6, false, one::receive, two::receive);
+    }
+  }
+
+  /** The client asks for the latest message of each segment that it is given, however late that is. */
+  static void checkpointGroupAtLatest(String name) throws Exception {
+    String topic = scalable(name, 2);
+    var builder = client.newCheckpointConsumer(Schema.string()).topic(topic).consumerGroup("group");
+    try (var writer = new Writer(topic)) {
+      writer.send(1);
+      try (var one = builder.create()) {
+        equal(null, one.receive(QUIET));
+        for (int id = 0; id < 4; id++) {
+          writer.begin(20);
+          topics.splitSegment(topic, id);
+          writer.send(20);
+        }
+        expect(1, writer.rounds, false, one::receive);
+        int from = writer.rounds;
+        try (var idle = builder.create()) {
+          equal(null, one.receive(QUIET));
+          writer.send(1);
+        }
+        expect(from, from + 1, false, one::receive);
+      }
     }
   }
 
@@ -404,6 +552,59 @@ public class Checks {
       writer.rounds = 2;
       writer.send(1);
       expect(0, 3, true, acking(consumer));
+    }
+  }
+
+  static void acknowledge(StreamConsumer<String> consumer, Message<String> m) throws Exception {
+    Transaction transaction = client.newTransaction();
+    consumer.acknowledgeCumulative(m.id(), transaction);
+    transaction.commit();
+  }
+
+  /** With each acknowledgement, the client repeats its last one in all other segments. */
+  static void acknowledgesInTransactions(String topic) throws Exception {
+    try (var consumer = stream(topic, "one"); var writer = new Writer(topic)) {
+      writer.send(1);
+      if (topic.startsWith("topic://")) topics.splitSegment(topic, 0);
+      writer.send(1);
+      expect(0, 2, true, timeout -> {
+        Message<String> m = consumer.receive(timeout);
+        if (m != null) acknowledge(consumer, m);
+        return m;
+      });
+    }
+    try (var consumer = stream(topic, "one")) {
+      equal(null, consumer.receive(QUIET));
+    }
+  }
+
+  /** A message that has come twice, as it may after a lost connection, cannot be committed twice. */
+  static void acknowledgesTwice(String name) throws Exception {
+    String topic = scalable(name, 2);
+    try (var consumer = stream(topic, "one"); var writer = new Writer(topic)) {
+      writer.send(1);
+      Message<String> last = null;
+      for (int i = 0; i < KEYS; i++) last = consumer.receive(PATIENCE);
+      Message<String> m = last;
+      acknowledge(consumer, m);
+      refused("acknowledged already", unused -> acknowledge(consumer, m));
+    }
+  }
+
+  /** No later message can make the consumer acknowledge the last one of a sealed segment, so that one comes again. */
+  static void abortInSealedSegment(String name) throws Exception {
+    String topic = scalable(name, 1);
+    try (var consumer = stream(topic, "one"); var writer = new Writer(topic)) {
+      writer.producer.newMessage().key("k0").value("aborted:0").send();
+      Transaction transaction = client.newTransaction();
+      consumer.acknowledgeCumulative(consumer.receive(PATIENCE).id(), transaction);
+      transaction.abort();
+      topics.splitSegment(topic, 0);
+      writer.send(1);
+      Message<String> again = consumer.receive(PATIENCE);
+      equal("aborted:0", again == null ? null : again.value());
+      acknowledge(consumer, again);
+      expect(0, 1, true, acking(consumer));
     }
   }
 

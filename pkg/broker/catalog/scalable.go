@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
@@ -137,6 +138,15 @@ func (st *ScalableTopics) CheckNotReplicated(ctx context.Context, name naming.To
 		return fmt.Errorf("%s has the clusters %q: %w", name.Partitioned().AsScalable(), p.Replication, ErrNotReplicable)
 	}
 	return err
+}
+
+// EnableCompaction gives a topic a compaction threshold in bytes, unless it has one. Segments are compacted only by a threshold.
+func (st *ScalableTopics) EnableCompaction(ctx context.Context, name naming.TopicName, threshold int64) error {
+	p, err := st.catalog.EffectivePolicies(ctx, name)
+	if err != nil || p.CompactionThreshold != nil && *p.CompactionThreshold > 0 {
+		return err
+	}
+	return st.catalog.Policies.EditTopicPolicies(ctx, name, func(p *policy.Policies) { p.CompactionThreshold = &threshold })
 }
 
 // ReplicatedIntoError refuses the migration of a topic that gets messages from another cluster.

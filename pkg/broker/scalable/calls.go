@@ -37,6 +37,7 @@ const (
 	opAssignment operation = "assignment"
 	opLeave      operation = "leave"
 	opGroups     operation = "groups"
+	opTakenOver  operation = "takenOver"
 )
 
 type call struct {
@@ -51,10 +52,14 @@ type call struct {
 	Member     string   `json:"member,omitempty"`
 	Checkpoint bool     `json:"checkpoint,omitempty"`
 	Holding    *holding `json:"holding,omitempty"` // opAssignment waits for another
+	Tenure     tenure   `json:"tenure,omitzero"`
+	Segment    int64    `json:"segment,omitempty"`
 }
 
 type answer struct {
 	Subscriptions []string          `json:"subscriptions,omitempty"`
+	Compacted     bool              `json:"compacted,omitempty"`
+	Millis        int64             `json:"millis,omitempty"`
 	Drained       bool              `json:"drained,omitempty"`
 	Need          serving.Need      `json:"need,omitzero"`
 	Stats         *topicstats.Topic `json:"stats,omitempty"`
@@ -83,9 +88,11 @@ func (s *Service) runHere(ctx context.Context, name naming.TopicName, c *call) (
 	case opStats:
 		a.Stats, err = segments.Stats(ctx, name, c.Open)
 	case opAssignment:
-		a.Assignment, err = s.awaitAssignment(ctx, key, c.Member, c.Holding)
+		a.Assignment, err = s.awaitAssignment(ctx, key, c.Member, c.Holding, c.Tenure)
 	case opLeave:
 		s.removeMember(key, c.Member)
+	case opTakenOver:
+		a.Millis = s.takenOverSince(name, c.Member, c.Segment)
 	case opGroups:
 		a.Groups, a.Broker = s.groupsOf(name), s.env.Owners.Self().Name()
 	default:
@@ -106,7 +113,9 @@ func (s *Service) takeStep(ctx context.Context, name naming.TopicName, c *call) 
 	case !live:
 		err = fmt.Errorf("%s: %w", name, catalog.ErrNoSuchTopic)
 	case c.Op == opSeal && r.Pending != nil && slices.Contains(r.Pending.Parents, segment.ID):
-		a.Subscriptions, err = segments.Seal(ctx, name)
+		var sealed serving.Sealed
+		sealed, err = segments.Seal(ctx, name)
+		a.Subscriptions, a.Compacted = sealed.Subscriptions, sealed.Compacted
 	case c.Op == opCreateCursor && registered && subscription.State == layout.Creating:
 		err = segments.CreateCursor(ctx, name, c.Subscription, subscription.Latest, c.Properties)
 	case c.Op == opDeleteCursor && subscription.State == layout.Deleting:

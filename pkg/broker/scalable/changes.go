@@ -18,8 +18,8 @@ import (
 	"geminga/pkg/sys/jobs"
 )
 
-// propertyOfV5 marks the producers and consumers that follow a migration.
-const propertyOfV5 = "__pulsar.v5.managed"
+// migratedCompactionThreshold is the one that a migration gives a topic that was compacted only on request.
+const migratedCompactionThreshold = 100 << 20
 
 var (
 	errDeleting = lifecycle.NewTransient("the scalable topic is being deleted")
@@ -84,7 +84,7 @@ func (s *Service) finishChange(ctx context.Context, name naming.TopicName, r *la
 		return err
 	})
 	if err == nil && change.Kind == layout.Migration {
-		err = s.adoptSubscriptions(ctx, name, sealed)
+		err = cmp.Or(s.adoptSubscriptions(ctx, name, sealed), s.keepCompacting(ctx, name, sealed))
 	}
 	if err != nil {
 		return err
@@ -121,6 +121,15 @@ func (s *Service) adoptSubscriptions(ctx context.Context, name naming.TopicName,
 	return nil
 }
 
+// keepCompacting makes sure that the children of compacted partitions are compacted too. The compacted messages stay for good, so
+// the newer values of their keys must stay as well.
+func (s *Service) keepCompacting(ctx context.Context, name naming.TopicName, sealed []answer) error {
+	if !slices.ContainsFunc(sealed, func(a answer) bool { return a.Compacted }) {
+		return nil
+	}
+	return s.records.EnableCompaction(ctx, name, migratedCompactionThreshold)
+}
+
 // AwaitChildren implements serving.ScalableTopics.
 func (s *Service) AwaitChildren(ctx context.Context, segment naming.TopicName) error {
 	if s.env.Metadata.Watch == nil {
@@ -155,10 +164,14 @@ func (s *Service) Migrate(ctx context.Context, name naming.TopicName, force bool
 	if err != nil {
 		return err
 	}
-	if !force && r.CreatedAt == 0 {
-		if err := s.checkClients(ctx, name, r, ErrOldClients, propertyOfV5); err != nil {
-			return err
-		}
+	if r.CreatedAt == 0 {
+		err = s.checkNoReplicator(ctx, name, r)
+	}
+	if err == nil && r.CreatedAt == 0 && !force {
+		err = s.checkClients(ctx, name, r, ErrOldClients, true)
+	}
+	if err != nil {
+		return err
 	}
 	if err := s.records.BeginMigration(ctx, name, s.opts.Buckets); err != nil {
 		return err
@@ -166,22 +179,44 @@ func (s *Service) Migrate(ctx context.Context, name naming.TopicName, force bool
 	return s.finish(ctx, name)
 }
 
-// checkClients returns refused if a segment has a producer or consumer, other than those with a property. A reader has no
-// properties, so with one, readers do not count.
-func (s *Service) checkClients(ctx context.Context, name naming.TopicName, r *layout.Record, refused error, unless string) error {
+// checkNoReplicator refuses a topic to which another cluster's replicator is connected, whether or not it has the permission to
+// replicate. BeginMigration knows those that have disconnected.
+func (s *Service) checkNoReplicator(ctx context.Context, name naming.TopicName, r *layout.Record) error {
+	answers, err := s.askEach(ctx, name, r, r.Segments, call{Op: opStats})
+	for _, a := range answers {
+		if a.Stats == nil {
+			continue
+		}
+		for cluster, replicator := range a.Stats.Replication {
+			if replicator.InboundConnection != "" {
+				return catalog.ReplicatedIntoError(name, cluster)
+			}
+		}
+		for _, p := range a.Stats.Publishers {
+			if cluster, _, ok := naming.ClustersOfProducer(p.ProducerName); ok {
+				return catalog.ReplicatedIntoError(name, cluster)
+			}
+		}
+	}
+	return err
+}
+
+// checkClients returns refused if a segment has a producer or consumer. With allowV5 those of the V5 client do not count, and
+// neither do readers, which cannot be told apart.
+func (s *Service) checkClients(ctx context.Context, name naming.TopicName, r *layout.Record, refused error, allowV5 bool) error {
 	answers, err := s.askEach(ctx, name, r, r.Segments, call{Op: opStats})
 	for _, a := range answers {
 		if a.Stats == nil {
 			continue
 		}
 		for _, p := range a.Stats.Publishers {
-			if unless == "" || p.Metadata[unless] == "" {
+			if !allowV5 || !serving.IsV5(p.ProducerName, p.Metadata) {
 				return fmt.Errorf("%s has the producer %q: %w", name.AsScalable(), p.ProducerName, refused)
 			}
 		}
 		for subscription, sub := range a.Stats.Subscriptions {
 			for _, c := range sub.Consumers {
-				if unless == "" || sub.IsDurable && c.Metadata[unless] == "" {
+				if !allowV5 || sub.IsDurable && !serving.IsV5(c.ConsumerName, c.Metadata) {
 					return fmt.Errorf("%s has a consumer of %q: %w", name.AsScalable(), subscription, refused)
 				}
 			}
@@ -200,7 +235,7 @@ func (s *Service) Delete(ctx context.Context, name naming.TopicName, force bool)
 		if force {
 			return nil
 		}
-		return s.checkClients(ctx, name, r, refusal.ErrInUse, "")
+		return s.checkClients(ctx, name, r, refusal.ErrInUse, false)
 	})
 	if err != nil {
 		return err

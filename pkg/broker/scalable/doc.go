@@ -23,5 +23,7 @@
 //   - A durable subscription has a cursor in every segment before its first consumer is answered, and in a later segment before
 //     that takes a message.
 //   - A stream consumer gets a segment only when the acknowledgements of all its ancestors are stored.
+//   - A sealed segment holds up a stream only for messages that its consumers can acknowledge. Compacted messages count, if they
+//     read those (TestWhatASplitLeavesUnfinishedStopsNoStream, TestAStreamGetsTheCompactedKeysOfASealedSegment).
 //   - A segment is pruned only when no subscription or reader has a backlog there, and no policy keeps its messages.
 package scalable

@@ -41,13 +41,14 @@ type group struct {
 
 type member struct {
 	holding
+	tenure   tenure
 	calls    int // that wait for it
 	lastSeen time.Time
 }
 
 // awaitAssignment adds a member to its group, and returns its assignment as soon as that differs from what it has. It returns nil
 // after longestWait.
-func (s *Service) awaitAssignment(ctx context.Context, key groupKey, name string, has *holding) (*Assignment, error) {
+func (s *Service) awaitAssignment(ctx context.Context, key groupKey, name string, has *holding, t tenure) (*Assignment, error) {
 	b, err := s.env.Owners.Lookups.Acquire(ctx, key.topic)
 	if err != nil {
 		return nil, err
@@ -61,6 +62,7 @@ func (s *Service) awaitAssignment(ctx context.Context, key groupKey, name string
 	}
 	g := s.groupLocked(key, b, has != nil)
 	m := s.memberLocked(g, name, has)
+	m.tenure = t
 	m.calls++
 	defer func() { m.calls, m.lastSeen = m.calls-1, time.Now() }()
 	for expired := false; ; {
@@ -180,7 +182,8 @@ func (g *group) deal() {
 	for name, m := range g.members {
 		held[name] = m.IDs
 	}
-	assigned := layout.Assign(g.readable, held, !g.checkpoint)
+	share := !g.checkpoint && !g.record.Subscriptions[g.subscription].Compacted
+	assigned := layout.Assign(g.readable, held, share)
 	for _, ids := range assigned {
 		for _, id := range ids {
 			readers[id]++
@@ -199,6 +202,20 @@ func (g *group) assignmentOf(m *member) *Assignment {
 		a.Segments = append(a.Segments, Assigned{segment, g.record.NameOf(g.topic, segment).String()})
 	}
 	return a
+}
+
+// takenOverSince is TakenOverSince on the controller, in Unix milliseconds.
+func (s *Service) takenOverSince(topic naming.TopicName, name string, segment int64) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, g := range s.mu.groups {
+		m := g.members[name]
+		if key.topic == topic && key.checkpoint && m != nil && slices.Contains(m.IDs, segment) &&
+			!slices.Contains(m.tenure.First, segment) {
+			return m.tenure.Since
+		}
+	}
+	return 0
 }
 
 // GroupInfo is a group for statistics and decisions.

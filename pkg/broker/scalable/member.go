@@ -3,6 +3,7 @@ package scalable
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,6 +53,21 @@ func (h *holding) equal(other *holding) bool {
 	return other != nil && h.Epoch == other.Epoch && h.Shared == other.Shared && slices.Equal(h.IDs, other.IDs)
 }
 
+// tenure says since when a member is in its group. It is zero until the member has its first assignment.
+type tenure struct {
+	Since int64   `json:"since"`           // Unix milliseconds
+	First []int64 `json:"first,omitempty"` // the segments that it has had ever since
+}
+
+// after returns the tenure of a member that has just been assigned some segments.
+func (t tenure) after(ids []int64) tenure {
+	if t.Since == 0 {
+		return tenure{now(), ids}
+	}
+	t.First = slices.DeleteFunc(slices.Clone(t.First), func(id int64) bool { return !slices.Contains(ids, id) })
+	return t
+}
+
 func (m *Member) call(op operation) call {
 	return call{Op: op, Subscription: m.Subscription, Member: strings.ToValidUTF8(m.Name, "?"), Checkpoint: m.Checkpoint}
 }
@@ -77,6 +93,7 @@ func (s *Service) FollowAssignment(ctx context.Context, m Member, send func(*Ass
 			for _, segment := range a.Segments {
 				c.Holding.IDs = append(c.Holding.IDs, segment.ID)
 			}
+			c.Tenure = c.Tenure.after(c.Holding.IDs)
 			send(a)
 		}
 	}
@@ -88,6 +105,20 @@ func (s *Service) nextAssignment(ctx context.Context, name naming.TopicName, c c
 	defer cancel()
 	a, err := s.ask(ctx, name, c)
 	return a.Assignment, err
+}
+
+// TakenOverSince implements serving.ScalableTopics.
+func (s *Service) TakenOverSince(ctx context.Context, name naming.TopicName, member string, segment int64) (time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, metastore.RetryFor)
+	defer cancel()
+	a, err := s.ask(ctx, name, call{Op: opTakenOver, Member: strings.ToValidUTF8(member, "?"), Segment: segment})
+	if errors.Is(err, ErrBadCall) { // the controller runs an older build
+		return time.Time{}, nil
+	}
+	if err != nil || a.Millis == 0 {
+		return time.Time{}, err
+	}
+	return time.UnixMilli(a.Millis), nil
 }
 
 // Leave gives a member's segments to the others at once. FollowAssignment must have returned.

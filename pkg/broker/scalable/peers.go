@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"geminga/pkg/broker/catalog"
@@ -33,7 +34,7 @@ var ErrBadCall = errors.New("the call about a scalable topic cannot be read")
 
 // finalErrors are those that a repeated call would get again. Between brokers they go by their texts.
 func finalErrors() []error {
-	return []error{catalog.ErrNoSuchTopic, refusal.ErrNoSubscription, refusal.ErrNotAllowed, layout.ErrUnreadable}
+	return []error{catalog.ErrNoSuchTopic, refusal.ErrNoSubscription, refusal.ErrNotAllowed, layout.ErrUnreadable, ErrBadCall}
 }
 
 func finalCause(err error) error {
@@ -52,7 +53,10 @@ type peerError struct {
 
 func (e *peerError) Error() string { return e.Text }
 
-func (e *peerError) Is(target error) bool { return e.Cause != "" && e.Cause == target.Error() }
+// Is knows ErrBadCall by its text, because older builds do not name it as a cause.
+func (e *peerError) Is(target error) bool {
+	return e.Cause != "" && e.Cause == target.Error() || target == ErrBadCall && strings.HasPrefix(e.Text, target.Error())
+}
 
 type reply struct {
 	answer

@@ -19,6 +19,9 @@ import (
 // maxProperties bounds those of a new subscription in bytes of JSON, so that a call with them fits into a request.
 const maxProperties = 32 << 10
 
+// queueType is the type that stats show for a subscription with queue consumers.
+const queueType = "Shared"
+
 var errUnsubscribing = lifecycle.NewTransient("the subscription is being deleted")
 
 // JoinSubscription implements serving.ScalableTopics.
@@ -64,11 +67,15 @@ func (s *Service) join(ctx context.Context, name naming.TopicName, j serving.Joi
 				return errDeleting
 			case have.State == layout.Deleting:
 				return errUnsubscribing
+			case registered && j.Compacted && !have.Compacted:
+				have.Compacted = true
+				r.Subscriptions[j.Subscription] = have
+				return nil
 			case registered:
 				return catalog.ErrUnchanged
 			}
 			err := admit(r)
-			r.Renew(j.Subscription, layout.Subscription{State: layout.Creating, Latest: j.Latest, Queue: j.Queue})
+			r.Renew(j.Subscription, layout.Subscription{State: layout.Creating, Latest: j.Latest, Queue: j.Queue, Compacted: j.Compacted})
 			return err
 		})
 		if err != nil || r.Subscriptions[j.Subscription].State == layout.Complete {
@@ -100,7 +107,9 @@ func (s *Service) finishSubscription(
 		case begun.State == layout.Deleting:
 			delete(latest.Subscriptions, subscription)
 		default:
-			latest.Subscriptions[subscription] = layout.Subscription{Queue: begun.Queue, Generation: begun.Generation}
+			complete := begun
+			complete.State, complete.Latest = layout.Complete, false
+			latest.Subscriptions[subscription] = complete
 		}
 		return nil
 	})
@@ -139,12 +148,34 @@ func (s *Service) DeleteSubscription(ctx context.Context, name naming.TopicName,
 // Seek moves a subscription to the first messages that were published at a time or later.
 func (s *Service) Seek(ctx context.Context, name naming.TopicName, subscription string, millis int64) error {
 	r, err := s.renew(ctx, name, subscription) // stops a pruning that has found no backlog
+	if err == nil {
+		err = s.checkNoStream(ctx, name, r, subscription)
+	}
 	if err != nil {
 		return err
 	}
 	_, err = s.askEach(ctx, name, r, r.Segments, call{Op: opSeek, Subscription: subscription, Millis: millis})
 	_, failed := s.renew(s.life, name, subscription) // makes its group ask again which segments are drained
 	return cmp.Or(err, failed)
+}
+
+// checkNoStream refuses to move a subscription under stream consumers if the topic has sealed segments. The consumers would get
+// the messages of the segments that they have now before the older ones of the ancestors.
+func (s *Service) checkNoStream(ctx context.Context, name naming.TopicName, r *layout.Record, subscription string) error {
+	if len(r.Active()) == len(r.Segments) {
+		return nil
+	}
+	answers, err := s.askEach(ctx, name, r, r.Segments, call{Op: opStats})
+	for _, a := range answers {
+		if a.Stats == nil {
+			continue
+		}
+		if sub := a.Stats.Subscriptions[subscription]; sub != nil && len(sub.Consumers) > 0 && sub.Type != queueType {
+			return fmt.Errorf("the stream consumers of %q would get messages out of order, so stop them first: %w", subscription,
+				refusal.ErrInUse)
+		}
+	}
+	return err
 }
 
 func (s *Service) renew(ctx context.Context, name naming.TopicName, subscription string) (*layout.Record, error) {

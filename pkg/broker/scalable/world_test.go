@@ -187,12 +187,16 @@ type member struct {
 }
 
 func (w *world) join(subscription, name string) *member {
+	return w.joinAs(pulsarpb.CommandScalableTopicSubscribe_STREAM, subscription, name)
+}
+
+func (w *world) joinAs(kind pulsarpb.CommandScalableTopicSubscribe_ConsumerType, subscription, name string) *member {
 	m := &member{Peer: w.connect()}
 	m.Send(&pulsarpb.BaseCommand{
 		Type: pulsarpb.BaseCommand_SCALABLE_TOPIC_SUBSCRIBE.Enum(),
 		ScalableTopicSubscribe: &pulsarpb.CommandScalableTopicSubscribe{
 			RequestId: m.Id(), Topic: new(w.name.AsScalable()), Subscription: &subscription, ConsumerName: &name, ConsumerId: new(uint64(1)),
-			ConsumerType: pulsarpb.CommandScalableTopicSubscribe_STREAM.Enum(),
+			ConsumerType: &kind,
 		},
 	})
 	r := m.Expect(pulsarpb.BaseCommand_SCALABLE_TOPIC_SUBSCRIBE_RESPONSE).ScalableTopicSubscribeResponse

@@ -60,10 +60,15 @@ func (r *ConsumerRequest) check() error {
 	switch {
 	case len(r.ConsumerName) > MaxClientName:
 		return fmt.Errorf("consumer of %d bytes: %w", len(r.ConsumerName), ErrBadName)
-	case r.ReadCompacted && r.Type != subscription.Exclusive && r.Type != subscription.Failover:
+	case r.ReadCompacted && r.Type != subscription.Exclusive && r.Type != subscription.Failover && !r.sharesSegment():
 		return fmt.Errorf("readCompacted on a %s subscription: %w", r.Type, refusal.ErrNotAllowed)
 	}
 	return checkSubscription(r.Subscription, r.Properties)
+}
+
+// sharesSegment is true of a stream consumer that has been assigned some buckets of a segment.
+func (r *ConsumerRequest) sharesSegment() bool {
+	return r.Keys.Buckets && r.Durable && r.Topic.IsSegment()
 }
 
 // Consumer is a consumer that has passed all checks.
@@ -73,7 +78,7 @@ type Consumer struct {
 
 	request *ConsumerRequest
 	done    func(*Consumer, error)
-	joined  bool // see Loaded.joinSubscription
+	joined  bool // its scalable topic has been asked where it starts
 }
 
 // Subscribe connects a consumer. It checks the permission, the policies and the schema, waits for the subscribe rate, and
@@ -124,15 +129,12 @@ func (k *Consumer) checkSchema() {
 func (k *Consumer) register(probed bool) {
 	lt, r := k.Loaded, k.request
 	r.Existing, r.Schema = !lt.policies.Load().AutoSubscriptionCreation.Allow, nil
-	if r.Durable && !k.joined && lt.maybeSegment() {
-		j := Joining{
-			Subscription: r.Subscription, Latest: r.Start != ledger.Earliest, Queue: r.Type == subscription.Shared,
-			Properties: r.Properties, MustExist: r.Existing,
-		}
-		lt.joinSubscription(j, r.Start, func(err error) { k.done(nil, err) }, func(start ledger.Position) {
-			r.Start, k.joined = start, true
-			k.register(probed)
-		})
+	r.RepeatsAcks = lt.Name.IsSegment() || IsV5(r.ConsumerName, r.Metadata)
+	if !k.joined && k.askScalableTopic(probed) {
+		return
+	}
+	if r.ReadCompacted && r.sharesSegment() {
+		k.done(nil, errNotShared)
 		return
 	}
 	lt.Topic.Subscribe(r.Request, func(t *subscription.Consumer, err error) {
@@ -161,4 +163,28 @@ func (k *Consumer) Close(done func(error)) {
 	t := k.InTopic
 	t.Executor().PostFunc(func() { t.Close(done) })
 	k.Loaded.clients.removeConsumer(k) // after the post, as for producers
+}
+
+// askScalableTopic asks a scalable topic where the consumer starts, and then registers it. It reports false if there is nothing to
+// ask.
+func (k *Consumer) askScalableTopic(probed bool) bool {
+	lt, r := k.Loaded, k.request
+	member, segment, ofMember := splitNameOfV5(r.ConsumerName)
+	if ofMember && !r.Durable && r.Start == ledger.Latest && lt.Name.IsPersistent() {
+		k.joined = true
+		k.startWhereMemberJoined(member, segment, func() { k.register(probed) })
+		return true
+	}
+	if r.Durable && lt.maybeSegment() {
+		j := Joining{
+			Subscription: r.Subscription, Latest: r.Start != ledger.Earliest, Queue: r.Type == subscription.Shared,
+			Properties: r.Properties, MustExist: r.Existing, Compacted: r.ReadCompacted,
+		}
+		lt.joinSubscription(j, r.Start, func(err error) { k.done(nil, err) }, func(start ledger.Position) {
+			r.Start, k.joined = start, true
+			k.register(probed)
+		})
+		return true
+	}
+	return false
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"geminga/pkg/broker/catalog"
@@ -22,13 +24,27 @@ type ScalableTopics interface {
 	JoinSubscription(ctx context.Context, segment naming.TopicName, j Joining) (scalable bool, _ error)
 	// AwaitChildren returns when clients can learn of the segments that follow a sealed one.
 	AwaitChildren(ctx context.Context, segment naming.TopicName) error
+	// TakenOverSince returns when a checkpoint consumer joined its group, if it has been given a segment since. Otherwise it returns
+	// the zero time.
+	TakenOverSince(ctx context.Context, name naming.TopicName, member string, segment int64) (time.Time, error)
 }
+
+// IsV5 recognizes a producer or consumer of the V5 client on a topic that is no segment. Stream consumers lack the property.
+func IsV5(name string, metadata map[string]string) bool {
+	_, _, named := splitNameOfV5(name)
+	return named || metadata["__pulsar.v5.managed"] != ""
+}
+
+// errNotShared is ErrConsumerBusy, on which the client asks again with the assignment that it has got meanwhile.
+var errNotShared = fmt.Errorf("stream consumers with readCompacted cannot share a segment, and get another assignment: %w",
+	refusal.ErrConsumerBusy)
 
 // Joining describes the subscription that a client wants on a segment.
 type Joining struct {
 	Subscription string
 	Latest       bool
 	Queue        bool
+	Compacted    bool
 	Properties   map[string]string
 	MustExist    bool
 }
@@ -48,6 +64,34 @@ func (lt *Loaded) joinSubscription(j Joining, start ledger.Position, failed func
 		}
 		return err
 	}, failed, func() { next(start) })
+}
+
+// splitNameOfV5 returns the V5 consumer and the segment that a segment's consumer is named after, as in "billing-seg-7".
+func splitNameOfV5(name string) (member string, segment int64, ok bool) {
+	const infix = "-seg-"
+	i := strings.LastIndex(name, infix)
+	if i < 0 {
+		return "", 0, false
+	}
+	segment, err := strconv.ParseInt(name[i+len(infix):], 10, 64)
+	return name[:i], segment, err == nil
+}
+
+// startWhereMemberJoined is for a reader that asks for the latest message. A checkpoint consumer in a group does that for each
+// segment that it is given, also long after it has begun, and would skip what the segment has got until then. To such a reader,
+// the latest message is the one from when its consumer joined the group.
+func (k *Consumer) startWhereMemberJoined(member string, segment int64, next func()) {
+	lt, r := k.Loaded, k.request
+	var joined time.Time
+	lt.runBlocking(func(ctx context.Context) (err error) {
+		joined, err = lt.topics.opts.Scalable().TakenOverSince(ctx, lt.Name.Partitioned(), member, segment)
+		return err
+	}, func(err error) { k.done(nil, err) }, func() {
+		if !joined.IsZero() {
+			r.Start, r.LastIsStart = lt.Topic.FirstStoredAfter(joined), true
+		}
+		next()
+	})
 }
 
 // Segments does to a segment what its topic asks for, on the segment's owner. Unlike Topics and Subscriptions it does not refuse
@@ -75,10 +119,19 @@ func (s *Segments) Open(ctx context.Context, name naming.TopicName) error {
 	return s.caller.call(ctx, name, func(_ *Loaded, done func(error)) { done(nil) })
 }
 
-// Seal makes a segment refuse messages for good, and returns its durable subscriptions. Later ones go through JoinSubscription.
-func (s *Segments) Seal(ctx context.Context, name naming.TopicName) ([]string, error) {
-	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func([]string, error)) {
-		lt.Topic.Seal(func(err error) { done(lt.Topic.Subscriptions().DurableOrOpening(), err) })
+// Sealed is what a segment had when it was sealed.
+type Sealed struct {
+	Subscriptions []string // the durable ones. Later ones go through JoinSubscription
+	Compacted     bool     // it has compacted messages, or is being compacted
+}
+
+// Seal makes a segment refuse messages for good.
+func (s *Segments) Seal(ctx context.Context, name naming.TopicName) (Sealed, error) {
+	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(Sealed, error)) {
+		lt.Topic.Seal(func(err error) {
+			compacted := err == nil && (lt.Topic.LedgerStats().Compacted != nil || lt.Topic.Compaction().Stats().Running)
+			done(Sealed{lt.Topic.Subscriptions().DurableOrOpening(), compacted}, err)
+		})
 	})
 }
 
@@ -111,11 +164,14 @@ func (s *Segments) DeleteCursor(ctx context.Context, name naming.TopicName, subs
 	})
 }
 
-// Drained reports that a subscription has acknowledged all of a sealed segment, and that this is stored.
+// Drained reports that a stream subscription has nothing more to get from a sealed segment, and that this is stored.
 func (s *Segments) Drained(ctx context.Context, name naming.TopicName, subscription string) (bool, error) {
 	ask := func(lt *Loaded, done func(bool, error)) {
-		terminated := lt.Topic.Terminated()
-		lt.Topic.Subscriptions().StoredBacklog(subscription, func(n int64, err error) { done(terminated && n == 0, err) })
+		if lt.Topic.Terminated() {
+			lt.Topic.Subscriptions().Drained(subscription, done)
+		} else {
+			done(false, nil)
+		}
 	}
 	lt := s.loaded.Serving(name.String())
 	var drained bool

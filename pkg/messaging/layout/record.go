@@ -46,6 +46,8 @@ type Subscription struct {
 	// Latest says where it begins in the segments that had messages when it was created.
 	Latest bool `json:"latest,omitempty"`
 	Queue  bool `json:"queue,omitempty"` // it was created as one; this is only shown
+	// Compacted says that a consumer has read compacted. Only one consumer at a time can do that, so no segment is shared.
+	Compacted bool `json:"compacted,omitempty"`
 	// Generation changes when its cursors may have moved back, and differs from that of an earlier one of the same name.
 	Generation int64 `json:"generation"`
 }

@@ -27,9 +27,12 @@ type Consumer struct {
 	confirmed     bool // its SUBSCRIBE was answered
 	notifiedEnd   bool // it was sent REACHED_END_OF_TOPIC
 	readCompacted bool
-	wholeAcksOnly bool       // see Request.WholeAcksOnly
-	epoch         *uint64    // never changed, only replaced
-	filter        *keyFilter // nil: it takes every entry
+	wholeAcksOnly bool // see Request.WholeAcksOnly
+	repeatsAcks   bool
+	lastIsStart   bool
+	start         ledger.Position // the mark-delete position when it connected
+	epoch         *uint64         // never changed, only replaced
+	filter        *keyFilter      // nil: it takes every entry
 
 	// INVARIANT: permits = granted − delivered; both only grow.
 	granted, delivered int64
@@ -61,7 +64,10 @@ func newConsumer(s *Subscription, r *Request) *Consumer {
 		ID: r.ConsumerID, Name: r.ConsumerName, Type: r.Type, PriorityLevel: r.PriorityLevel, Metadata: r.Metadata,
 		Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), Sink: r.Sink,
 		sub: s, dispatcher: &s.dispatcher, perEntry: newMessagesPerEntry(), epoch: r.Epoch, filter: newKeyFilter(r),
-		readCompacted: r.ReadCompacted, wholeAcksOnly: r.WholeAcksOnly,
+		readCompacted: r.ReadCompacted, wholeAcksOnly: r.WholeAcksOnly, repeatsAcks: r.RepeatsAcks, lastIsStart: r.LastIsStart,
+	}
+	if c.lastIsStart {
+		c.start = s.cursor.MarkDeleted()
 	}
 	if c.Name == "" {
 		c.Name = s.env.NewName()

@@ -39,6 +39,7 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 			continue
 		}
 		info := d.prepare(e, waited)
+		d.noteChunk(e, info, replayed)
 		if d.withholds(e.Position, info) {
 			e.Payload.Release()
 			continue
@@ -68,8 +69,10 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 	}
 }
 
+// delaysDelivery is false for stream consumers that share the buckets of a segment, as it is for one that has a whole segment.
 func (d *dispatcher) delaysDelivery(replayed bool) bool {
-	return !replayed && !d.singleActive() && !d.opts.DelayedDeliveryDisabled
+	stream := d.keys != nil && d.keys.policy.Buckets
+	return !replayed && !d.singleActive() && !stream && !d.opts.DelayedDeliveryDisabled
 }
 
 // acknowledgeHidden acknowledges markers and aborted entries, which nobody else will.

@@ -68,6 +68,7 @@ type dispatcher struct {
 	replayHints  []ledger.Position // scratch, for Cursor.WillReadAt
 	redeliveries redeliveryTracker
 	delays       delayTracker
+	chunkScraps  chunkScraps
 	unacked      unackedTracker
 	rates        *dispatchRateLimiter // nil: no limits
 	txns         *txnAcks             // nil: no transaction has acknowledged anything
@@ -227,7 +228,7 @@ func (d *dispatcher) rewind() {
 	d.reader.invalidate(d.cursor)
 	d.delays.clear()
 	d.replay.clear()
-	d.chunks = chunkTracker{}
+	d.chunks, d.chunkScraps = chunkTracker{}, chunkScraps{}
 	d.txns.rewound()
 	if d.keys != nil {
 		d.keys.clear()

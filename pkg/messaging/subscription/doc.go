@@ -9,8 +9,9 @@
 //
 //	Subscription                  consumers and acknowledgements      subscription.go, ack.go
 //	                              what moves its cursor               seek.go, skip.go, expiry.go, carry.go
+//	                              the end of a sealed segment         drained.go
 //	  backlogTracker              size and age of the backlog         backlog.go
-//	  txnAcks                     acknowledgements in transactions    txnacks.go
+//	  txnAcks                     acknowledgements in transactions    txnacks.go, txnrepeats.go
 //	  shareCursor                 one of Kafka's share groups         share.go, and package sharepartition
 //	  dispatcher                  reads entries and delivers them     dispatcher.go, read.go, dispatch.go
 //	    activeConsumer            Exclusive and Failover              failover*.go

@@ -12,7 +12,7 @@ type LastMessage struct {
 	MarkDeleted ledger.Position
 }
 
-// LastMessage finds the last message that the consumer can read. It runs on the consumer's executor, done runs on the topic's.
+// LastMessage finds the last message that the consumer can read. It runs on the consumer's executor, done on that or the topic's.
 func (c *Consumer) LastMessage(done func(LastMessage, error)) {
 	c.sub.exec.AssertCurrent()
 	if c.sub.ended {
@@ -20,6 +20,11 @@ func (c *Consumer) LastMessage(done func(LastMessage, error)) {
 		return
 	}
 	mark := c.sub.cursor.MarkDeleted()
+	if c.lastIsStart {
+		c.lastIsStart = false
+		done(LastMessage{Position: c.start, BatchIndex: -1, MarkDeleted: c.start}, nil)
+		return
+	}
 	c.sub.env.Topic.LastMessage(c.readCompacted, func(m LastMessage, err error) {
 		m.MarkDeleted = mark
 		done(m, err)

@@ -179,19 +179,10 @@ func (s *Subscription) TopicTerminated() {
 	s.dispatcher.notifyEnd()
 }
 
-// StoredBacklog gives done the number of unacknowledged entries. It reports 0 only when no later owner could find more.
-func (s *Subscription) StoredBacklog(done func(int64, error)) {
-	if n := s.dispatcher.cursor.Backlog(); n > 0 {
-		done(n, nil)
-		return
-	}
-	s.dispatcher.cursor.Delete(nil, func(err error) { done(0, err) })
-}
-
 // notifyEnd tells each consumer of a terminated topic, once, that the backlog is empty. It waits for the consumer's first
 // permits: before those, the client may not have registered the consumer.
 func (d *dispatcher) notifyEnd() {
-	if len(d.consumers) == 0 || d.cursor.Backlog() > 0 {
+	if len(d.consumers) == 0 || d.cursor.Backlog() > 0 || d.hasCompactedLeft() {
 		return
 	}
 	for _, c := range d.consumers {

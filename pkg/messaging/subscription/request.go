@@ -56,4 +56,9 @@ type Request struct {
 	Address       string // of the client, for stats
 	ClientVersion string
 	Sink          Sink
+
+	// RepeatsAcks says that it may be a V5 stream consumer. See txnrepeats.go.
+	RepeatsAcks bool
+	// LastIsStart makes the first answer of LastMessage name the entry before Start.
+	LastIsStart bool
 }

@@ -53,6 +53,7 @@ type Subscription struct {
 	dispatcher dispatcher
 	share      *shareCursor // nil unless it is the subscription of one of Kafka's share groups
 	backlog    backlogTracker
+	stall      stallWatch
 	counts     subCounters
 	deletes    []ledger.Position // scratch
 	joiner     ackJoiner

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"geminga/pkg/messaging/keyshared"
 	"geminga/pkg/messaging/managedledger/logerror"
@@ -35,6 +36,9 @@ type txnAcks struct {
 	// paused says that the cursor was rewound while a cumulative acknowledgement is pending. Nothing is read until its end: the
 	// entries before it must not be delivered, and those after it would come too early if it is aborted.
 	paused bool
+
+	repeatedIn txn.ID     // see repeat
+	aborted    abortedAck // the last one since the cursor was rewound
 }
 
 type waitingAck struct {
@@ -94,6 +98,8 @@ func (s *Subscription) ackInTxn(c *Consumer, r *AckRequest) {
 		r.answer(fmt.Errorf("%w: %w", refusal.ErrNotAllowed, refusal.NoTransactions))
 	case s.managed == nil:
 		r.answer(fmt.Errorf("%w: %w", refusal.ErrNotAllowed, refusal.NotPersistent))
+	case s.txnAcks().isRepetition(c, r):
+		s.txnAcks().repeat(c, r)
 	case s.txnAcks().participant.Has(r.Txn):
 		s.txnAcks().add(c, r)
 	default:
@@ -270,6 +276,7 @@ func (a *txnAcks) rewound() {
 	if a != nil {
 		holder, _ := a.state.Cumulative()
 		a.paused = holder != txn.ID{}
+		a.aborted = abortedAck{}
 		clear(a.withheld)
 	}
 }
@@ -282,6 +289,9 @@ func (a *txnAcks) end(e txn.End, done func(error)) {
 			done(err)
 			return
 		}
+	}
+	if holder, ack := a.state.Cumulative(); holder == e.ID && !e.Commit && len(ack.Left) == 0 {
+		a.aborted = abortedAck{ack.At, time.Now()}
 	}
 	a.participant.Ended(e)
 	note := a.state.End(e.ID)

@@ -70,9 +70,9 @@ func (a *SubscriptionAdmin) SetProperties(name string, properties map[string]str
 	}, func(_ struct{}, err error) { done(err) })
 }
 
-// StoredBacklog is that of a subscription.
-func (a *SubscriptionAdmin) StoredBacklog(name string, done func(int64, error)) {
-	collectOne(a.subs, name, (*subscription.Subscription).StoredBacklog, done)
+// Drained is that of a subscription. The topic must be persistent.
+func (a *SubscriptionAdmin) Drained(name string, done func(bool, error)) {
+	collectOne(a.subs, name, (*subscription.Subscription).Drained, done)
 }
 
 // FindInBacklog finds entry n of a subscription's backlog, counted from 1.

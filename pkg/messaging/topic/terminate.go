@@ -82,3 +82,11 @@ func (t *Topic) advanceTermination() {
 		e.finish(t.log.LastConfirmed(), nil)
 	})
 }
+
+// FirstStoredAfter returns a position that is not behind any entry which was stored after a time. The topic must be persistent.
+func (t *Topic) FirstStoredAfter(at time.Time) ledger.Position {
+	if last := t.managed.StoredBy(at); last != ledger.Earliest {
+		return last.Following()
+	}
+	return ledger.Earliest
+}

@@ -39,3 +39,26 @@ func (c *Cursor) Nth(n int64) (ledger.Position, bool) {
 	}
 	return s.Nth(rank), true
 }
+
+// HasTrimmedBacklog reports that the compacted ledger has undeleted entries which the log no longer has. Backlog leaves them out.
+func (c *Cursor) HasTrimmedBacklog() bool {
+	return c.state.trimmedMark != nil && c.log.Compacted.Load() != nil
+}
+
+// Outstanding is Backlog as a consumer that reads compacted sees it: with the entries that only the compacted ledger has, and
+// without those that compaction has removed. It is too high, or unknown, until the cursor has read the whole compacted ledger.
+func (c *Cursor) Outstanding() (n int64, known bool) {
+	cp := c.state.compacted
+	if cp == nil {
+		return c.Backlog(), true
+	}
+	if compacted := c.log.Compacted.Load(); c.HasTrimmedBacklog() && compacted != nil && cp.scanned.Less(compacted.Last) {
+		return 0, false
+	}
+	for _, e := range cp.unacked {
+		if !c.IsDeleted(e.at) {
+			n++
+		}
+	}
+	return n + c.Backlog() - c.BacklogTo(cp.scanned), true
+}
