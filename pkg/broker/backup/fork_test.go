@@ -1,6 +1,8 @@
 package backup_test
 
 import (
+	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -307,4 +309,72 @@ func TestARefusedDecisionKeepsTheSignsOfAStoppedClone(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Both histories have given the same ledger id to their first topic.
+func TestARepairTakesNoLedgerOfAnotherHistory(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, "a", &storetest.Store{})
+		rolledBack := s.snapshot()
+		s.publish(salaries, 100, 102)
+		lost := s.backUp()
+		keys := s.objects.Keys(archive.LedgersPrefix)
+		s.crash()
+
+		s = rolledBack.started()
+		brokertest.Elapse(2 * poll)
+		s.publish(orders, 0, 3)
+		s.do(takingOver)
+		s.backUp()
+		if reused := fmt.Sprintf("/%d/", s.list(orders).Ledgers[0].ID); !strings.Contains(keys[0], reused) {
+			t.Fatalf("the other history has %q, and this one the ledger %s", keys, reused)
+		}
+		for _, key := range keys {
+			s.must(s.objects.Delete(t.Context(), key))
+		}
+		s.try(backup.Request{Kind: backup.Repair, All: true})
+		if job := s.try(verifying(lost)); job.Error == "" {
+			t.Error("the backup counts as whole, although the only copy of its messages is gone")
+		}
+		for _, key := range keys {
+			if len(s.objects.Keys(key)) > 0 {
+				t.Errorf("%s was written again from another topic's ledger", key)
+			}
+		}
+	})
+}
+
+func TestACloneHoldsItsObjectsAsSoonAsItHasSeparated(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		original := offloaded(t)
+		clone := original.snapshot().started()
+		brokertest.Elapse(2 * poll)
+		clone.do(separating)
+		clone.crash()
+
+		brokertest.Elapse(2 * poll)
+		original.deleteTopic(orders)
+		original.collect()
+		clone.start()
+		clone.want(orders, 0, 6)
+	})
+}
+
+func TestNoSeriesIsExtendedDuringAFork(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		original := newSite(t, "a", &storetest.Store{})
+		original.publish(orders, 0, 1)
+		original.backUp()
+		series := path.Dir(original.objects.Keys(archive.LedgersPrefix)[0]) + "/"
+		original.publish(orders, 1, 2)
+		clone := original.snapshot().started()
+		brokertest.Elapse(2 * poll)
+		clone.wantProblem(forked)
+
+		id := clone.backUp()
+		if keys := clone.objects.Keys(series); len(keys) != 1 {
+			t.Errorf("the series that both histories share has the objects %q", keys)
+		}
+		clone.wantRestorable(id, orders, 0, 2)
+	})
 }
