@@ -62,6 +62,17 @@ func committed(t *testing.T, c *kgo.Client, group, topic string) string {
 	return strings.Join(all, " ")
 }
 
+// A group that keeps its backlog is listed as a durable subscription, but the commands for subscriptions do not act on it.
+func testAGroupIsNoSubscription(t *testing.T, b broker) {
+	b.ok("topics", "create", "kept", "--partitions", "2")
+	fill(t, b.kafkaClient(byHand()), "kept")
+	b.ok("groups", "reset", "keeper", "--topic", "kept", "--to", "earliest", "--yes")
+	testkit.AwaitTrue(t, "the topic shows the group", func() bool { return strings.Contains(b.ok("topics", "show", "kept"), "keeper") })
+	for _, command := range []string{"delete", "clear"} {
+		b.fails(6, "geminga groups", "subscriptions", command, "kept", "keeper", "--yes")
+	}
+}
+
 func testGroupsAreReset(t *testing.T, b broker) {
 	c := b.kafkaClient(byHand())
 	b.ok("topics", "create", "rewind", "--kafka", "--partitions", "3")

@@ -45,7 +45,7 @@ func TestOnAStandalone(t *testing.T) {
 		"deletions with clients": testRecursiveDeleteMeetsClients, "indented": testIndentedJSONIsOneLine,
 		"keys": testKeysGoWhereKafkaPutsThem, "saved text": testSavedText, "charsets": testOtherCharsets, "headers": testHeaders,
 		"tombstones": testPartitionsAndTombstones, "reset": testGroupsAreReset, "members": testGroupsWithMembers,
-		"from an offset": testReadingFromAnOffset, "configs": testConfigs,
+		"from an offset": testReadingFromAnOffset, "configs": testConfigs, "a group is no subscription": testAGroupIsNoSubscription,
 		"policies": testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines,
 		"completion": testCompletion, "without a store": testWithoutAStore,
 	} {

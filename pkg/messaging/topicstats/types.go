@@ -162,13 +162,13 @@ type Subscription struct {
 
 	BlockedByTransaction *BlockingTransaction `json:"blockedByTransaction,omitempty"` // with ReasonTransaction
 	ShareGroup           *ShareGroup          `json:"shareGroup,omitempty"`
+	IsGroup              bool                 `json:"kafkaGroup,omitempty"` // see Topic.AddKafkaReaders
 
 	Consumers              []Consumer        `json:"consumers"`
 	SubscriptionProperties map[string]string `json:"subscriptionProperties"`
 
 	Cursor        cursor.Activity `json:"-"`
 	ConsumerCount int             `json:"-"`
-	IsGroup       bool            `json:"-"` // see Stats.AddKafkaReaders
 	Members       GroupMembers    `json:"-"`
 	Stalled       time.Duration   `json:"-"`
 	BacklogAge    int64           `json:"-"` // s; -1: none, or not known

@@ -45,6 +45,7 @@ type SubscriptionStats struct {
 	WhyIdle            string            `json:"whyIdle,omitempty"`
 	Consumers          []ClientStats     `json:"consumers"`
 	Properties         map[string]string `json:"subscriptionProperties"`
+	KafkaGroup         bool              `json:"kafkaGroup,omitempty"`
 	ShareGroup         *ShareGroupStats  `json:"shareGroup,omitempty"` // nil unless it is that of one of Kafka's share groups
 }
 
@@ -60,7 +61,7 @@ type ShareGroupStats struct {
 
 // IsKafkaGroup reports whether these are the offsets of a Kafka group, on which no route for subscriptions acts.
 func (s SubscriptionStats) IsKafkaGroup() bool {
-	return !s.IsDurable && s.Properties["protocol"] == "kafka"
+	return s.KafkaGroup || !s.IsDurable && s.Properties["protocol"] == "kafka" // consumers without a group have only the property
 }
 
 // ClientStats describe a producer or a consumer.
