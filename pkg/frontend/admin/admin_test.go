@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/testkit/bubble"
 )
 
 // noListeners leaves addresses as they are.
@@ -231,7 +232,9 @@ func TestEscapedSlashInTopic(t *testing.T) {
 	}
 }
 
-func TestNotReady(t *testing.T) {
+func TestNotReady(t *testing.T) { bubble.Test(t, testNotReady) }
+
+func testNotReady(t *testing.T) {
 	o := brokerOptions(&fakeBroker{})
 	o.CheckTimeout = 20 * time.Millisecond
 	release := make(chan struct{})
