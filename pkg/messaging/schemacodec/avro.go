@@ -37,10 +37,14 @@ func parseAvro(definition []byte) (*avroFormat, error) {
 	return f, err
 }
 
-func (f *avroFormat) resolve(n *avro.SchemaNode, namespace string, named map[string]*avroType) (*avroType, error) {
-	t := &avroType{SchemaNode: n}
+func (f *avroFormat) noteKind(n *avro.SchemaNode) {
 	f.hasDecimals = f.hasDecimals || n.LogicalType == "decimal"
 	f.hasFloats = f.hasFloats || n.Type == "float" || n.Type == "double"
+}
+
+func (f *avroFormat) resolve(n *avro.SchemaNode, namespace string, named map[string]*avroType) (*avroType, error) {
+	t := &avroType{SchemaNode: n}
+	f.noteKind(n)
 	var parts []*avro.SchemaNode
 	switch n.Type {
 	case "null", "boolean", "int", "long", "float", "double", "string", "bytes":

@@ -74,9 +74,13 @@ func (p *avroPairing) pair(w, r *avroType) *avroPair {
 	if w.Type != "union" && !r.reads(w) {
 		pair.refused = fmt.Errorf("%s cannot be read as %s", w.label(), r.label())
 	}
+	p.noteFaults(pair)
+	return pair
+}
+
+func (p *avroPairing) noteFaults(pair *avroPair) {
 	p.anyRefused = p.anyRefused || pair.refused != nil || pair.asText
 	p.anyMisread = p.anyMisread || pair.misread != nil || pair.asText
-	return pair
 }
 
 func (t *avroType) label() string { return strings.TrimSpace(t.Type + " " + t.Name) }

@@ -104,13 +104,12 @@ func (s *pairWalker) faultInPart(p *avroPair, i, depth int) error {
 // readAlike reports that a value means the same under two types, without any resolution. last says that the reader reads nothing after
 // the value, and so may leave its end unread.
 func (s *avroSkipper) readAlike(w, r *avroType, last bool, depth int) bool {
-	isWhole := func(t *avroType) bool { return t.Type == "int" || t.Type == "long" }
 	switch {
 	case !s.step(depth):
 		return false
 	case w.isRecord() && r.isRecord():
 		return s.fieldsReadAlike(w, r, last, depth)
-	case w.Type != r.Type && (!isWhole(w) || !isWhole(r)) && (!w.isText() || !r.isText()):
+	case !haveOneEncoding(w, r):
 		return false
 	case w.Type == "union":
 		i, ok := s.choice(min(len(w.parts), len(r.parts)))
@@ -123,6 +122,11 @@ func (s *avroSkipper) readAlike(w, r *avroType, last bool, depth int) bool {
 	}
 	s.skip(w, depth)
 	return s.err == nil && w.Size == r.Size && compareUnits(w, r) == nil
+}
+
+func haveOneEncoding(w, r *avroType) bool {
+	isWhole := func(t *avroType) bool { return t.Type == "int" || t.Type == "long" }
+	return w.Type == r.Type || isWhole(w) && isWhole(r) || w.isText() && r.isText()
 }
 
 // isOtherBranch tells a record that was renamed from one that has taken another's place in a union.
