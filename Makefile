@@ -146,7 +146,8 @@ test.bookie: ## clusters of bookies in one process, with invariants
 # The detector makes sweeps, properties and clusters several times slower. campaign.race runs them all with it.
 SLOW_IN_RACE     := Random|Sweep|BitFlips|IsPrecise|ConfigureRates|JoinsAndLeaves|AtEveryRequest|LargestStateFits|NeedsRoom|ManyBlocks|NarrowLine|FrozenFollower
 SLOW_IN_RACE     := $(SLOW_IN_RACE)|TakesNoOtherMessage|CompactionCutShort|DueForCompaction|CompactionOfKafka|SingleMessagesOfPulsar|InflatingHasALimit|DamagedInput|TheLogStaysShort|InPages|EntriesOfEverySize|KillsLoseNoCommit
-SLOW_IN_RACE     := $(SLOW_IN_RACE)|NoConsumerSkipsRecordsAfterARestore|PackagesAreRestored|RestoredTopicIsNotDeleted
+SLOW_IN_RACE     := $(SLOW_IN_RACE)|NoConsumerSkipsRecordsAfterARestore|PackagesAreRestored|RestoredTopicIsNotDeleted|BothHistoriesGoOn|OpenedAgainAfterAnyFailure|NoOffsetIsGivenTwice
+SLOW_IN_RACE     := $(SLOW_IN_RACE)|HoldsDoNotPileUp|TheBookiesReplace|BeginTheChosenGap|OffsetsAfterTheBackup|TheScheduleAndItsRetention|AreNoFork|AnAdoptedCluster
 CLUSTERS_IN_RACE := Services|Backfill|Restarts|LeadGoesBack|MoveIsSettledUnderLoad|DamagedRecordIsFetched|CompareWhileWriting|DeletesMakeRoom
 test.race: ## most of both again, with the race detector
 	$(RACE) -skip '$(SLOW_IN_RACE)' $$($(GO) list ./... | grep -vxE 'geminga/pkg(/storage/bookie)?')
