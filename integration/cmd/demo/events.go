@@ -29,15 +29,20 @@ const clickSchema = `{"type": "record", "name": "Click", "namespace": "shop", "f
 	{"name": "customer", "type": "string"},
 	{"name": "page", "type": "string"}]}`
 
-var products = []struct {
+type product struct {
 	name  string
 	cents int
-}{{"green-tea", 450}, {"black-tea", 390}, {"teapot", 2900}, {"cup", 850}, {"strainer", 320}}
+}
+
+func randomProduct() product {
+	all := []product{{"green-tea", 450}, {"black-tea", 390}, {"teapot", 2900}, {"cup", 850}, {"strainer", 320}}
+	return all[rand.N(len(all))]
+}
 
 func randomCustomer() string { return fmt.Sprintf("customer-%03d", rand.N(200)) }
 
 func randomOrder() order {
-	product := products[rand.N(len(products))]
+	product := randomProduct()
 	quantity := 1 + rand.N(3)
 	return order{
 		ID:       fmt.Sprintf("order-%08x", rand.Uint32()),
@@ -49,5 +54,5 @@ func randomOrder() order {
 }
 
 func randomClick() click {
-	return click{Customer: randomCustomer(), Page: "/products/" + products[rand.N(len(products))].name}
+	return click{Customer: randomCustomer(), Page: "/products/" + randomProduct().name}
 }
