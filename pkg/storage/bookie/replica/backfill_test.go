@@ -147,10 +147,10 @@ func TestSumOfALogThatIsEmptied(t *testing.T) {
 	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: before}) != 0 {
 		t.Error("entries are wrong that are not there any more")
 	}
-	done(true)
-	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7},
-		mend.Verification{Generation: g.Backfiller.Generation()}) == 0 {
-		t.Error("an entry is not there, and that is right")
+	done(true) // this wakes the backfiller, which may notice the missing record before the verifier does
+	wrong := g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()})
+	if wrong == 0 && g.Backfiller.Missing() == 0 {
+		t.Error("nobody has noticed that an entry is missing")
 	}
 }
 
