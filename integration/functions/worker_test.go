@@ -11,7 +11,7 @@ import (
 
 	"geminga/integration/internal/testkit"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/remote/migration"
+	"geminga/pkg/migration"
 )
 
 const (

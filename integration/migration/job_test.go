@@ -26,7 +26,7 @@ import (
 	"geminga/integration/internal/testkit"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/remote/migration"
+	"geminga/pkg/migration"
 )
 
 // rig is two Gemingas, of which "old" stands for Pulsar. A job reaches both through relays that watch it and can interrupt it.

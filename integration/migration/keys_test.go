@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/remote/migration"
+	"geminga/pkg/migration"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -17,8 +17,8 @@ import (
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/remote/entrycopy"
-	"geminga/pkg/remote/migration"
-	"geminga/pkg/remote/verification"
+	"geminga/pkg/migration"
+	"geminga/pkg/migration/verification"
 )
 
 var compared = flag.String("migration.verify", "", "numbers of messages for TestVerifyTime, separated by commas; none skips it")

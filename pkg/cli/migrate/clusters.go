@@ -9,7 +9,7 @@ import (
 	"geminga/pkg/cli/contexts"
 	"geminga/pkg/cli/session"
 	"geminga/pkg/remote/adminclient"
-	"geminga/pkg/remote/migration"
+	"geminga/pkg/migration"
 )
 
 // find reads a flag that names a cluster: by the URL of its admin REST, by a client.conf, or by a context.

@@ -13,7 +13,7 @@ import (
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/remote/migration"
+	"geminga/pkg/migration"
 )
 
 // move is one run of a command, with its flags.

@@ -16,10 +16,10 @@ import (
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/remote/kafkaclient"
-	"geminga/pkg/remote/kafkamove"
-	"geminga/pkg/remote/migration"
-	"geminga/pkg/remote/registrycopy"
+	"geminga/pkg/migration/kafkaclient"
+	"geminga/pkg/migration/kafkamove"
+	"geminga/pkg/migration"
+	"geminga/pkg/migration/registrycopy"
 )
 
 const (

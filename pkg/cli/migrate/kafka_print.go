@@ -6,8 +6,8 @@ import (
 
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/remote/kafkamove"
-	"geminga/pkg/remote/migration"
+	"geminga/pkg/migration/kafkamove"
+	"geminga/pkg/migration"
 )
 
 func printKafkaPlan(out *terminal.Stream, plan kafkamove.Status) {

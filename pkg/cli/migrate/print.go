@@ -7,7 +7,7 @@ import (
 
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/remote/migration"
+	"geminga/pkg/migration"
 )
 
 func printPlan(out *terminal.Stream, plan migration.Plan) {

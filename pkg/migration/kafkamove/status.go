@@ -1,0 +1,190 @@
+package kafkamove
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"geminga/pkg/migration"
+	"geminga/pkg/sys/jobs"
+)
+
+// Status is the result of Plan and Status. Records are counted by their offsets, so markers and gaps count too.
+type Status struct {
+	Cluster  string             `json:"cluster"` // Kafka's id
+	Topics   []TopicStatus      `json:"topics"`
+	Groups   []GroupStatus      `json:"groups"`
+	ACLs     int                `json:"acls"`
+	Quotas   int                `json:"quotas"`
+	Schemas  int                `json:"schemas"`
+	Findings migration.Findings `json:"findings"`
+
+	// Arrived says that Geminga has what Kafka had a moment ago.
+	Arrived         bool `json:"arrived"`
+	SwitchConsumers bool `json:"switchConsumers"`
+	SwitchProducers bool `json:"switchProducers"`
+	Finish          bool `json:"finish"`
+
+	left int64 // falls while the move gets on
+}
+
+// TopicStatus describes one.
+type TopicStatus struct {
+	Name       string `json:"name"`
+	State      string `json:"state"` // new, copying, switched or blocked
+	Partitions int    `json:"partitions"`
+	Configs    int    `json:"configs"`
+	Offsets    int64  `json:"offsets"`
+	ToCopy     int64  `json:"toCopy"`
+}
+
+// GroupStatus describes one.
+type GroupStatus struct {
+	Name      string `json:"name"`
+	OnKafka   bool   `json:"onKafka"` // it has members there
+	OnGeminga bool   `json:"onGeminga"`
+	Again     int64  `json:"again"` // what it would get a second time if it switched now
+}
+
+// status measures a survey against an earlier one, because a copy is always a little behind producers that run.
+func (j *Job) status(s, goal *survey) Status {
+	st := Status{Cluster: s.cluster, ACLs: s.access.acls, Quotas: s.access.quotas, Findings: slices.Clone(s.findings)}
+	for _, t := range s.topics {
+		st.addTopic(t, goal)
+	}
+	onKafka := 0
+	for _, id := range s.groupIDs() {
+		st.Groups = append(st.Groups, s.groupStatus(id, goal, &st.Findings))
+		if s.groups[id].Active {
+			onKafka++
+		}
+	}
+	if len(s.access.missingACLs)+len(s.access.missingQuotas) > 0 {
+		st.Findings.Add(migration.Waiting, "ACLs or quotas have not arrived yet.")
+	}
+	if s.schemas != nil {
+		st.Schemas = s.schemas.Versions
+		if len(s.schemas.Missing) > 0 && !j.opts.AcceptGaps {
+			st.Findings.Add(migration.Waiting, "Schemas have not arrived yet.", s.schemas.Missing...)
+		}
+	}
+	st.left += int64(onKafka)
+	st.Arrived = len(st.Findings.Of(migration.Waiting)) == 0
+	st.SwitchConsumers = st.Arrived && j.obstacle(st.Findings) == nil
+	st.SwitchProducers = st.SwitchConsumers && onKafka == 0
+	st.Finish = st.SwitchProducers && s.allSwitched()
+	return st
+}
+
+func (st *Status) addTopic(t *topic, goal *survey) {
+	row := TopicStatus{Name: t.name, State: "copying", Partitions: len(t.partitions), Configs: len(t.configs)}
+	var left int64
+	for _, p := range t.partitions {
+		row.Offsets += p.end - p.start
+		row.ToCopy += max(0, p.end-p.reached())
+		if then := goal.partition(p.Partition); then != nil {
+			left += max(0, then.stable-p.copied)
+			if p.stable == then.stable && p.stable < then.end {
+				st.Findings.Add(migration.Note, "Nothing behind an open transaction is copied until it ends.", t.name)
+			}
+		}
+	}
+	switch {
+	case t.blocked:
+		row.State = "blocked"
+	case t.mark.Switched:
+		row.State, row.ToCopy = "switched", max(0, t.ends()-t.mark.Ends)
+	case !t.begun():
+		row.State = "new"
+		fallthrough
+	case left > 0 || t.partitionsThere < len(t.partitions):
+		st.left += left
+		st.Findings.Add(migration.Waiting, "Records have not arrived yet.", t.name)
+	}
+	st.Topics = append(st.Topics, row)
+}
+
+// ConsumersOnKafka returns the groups that have members there.
+func (st *Status) ConsumersOnKafka() (names []string) {
+	for _, g := range st.Groups {
+		if g.OnKafka {
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+// Plan says what would be copied, and what cannot be.
+func (j *Job) Plan(ctx context.Context) (Status, error) {
+	s, err := j.survey(ctx)
+	if err != nil {
+		return Status{}, err
+	}
+	st := j.status(s, s)
+	st.Findings = s.findings
+	return st, nil
+}
+
+// looksAtOnce is how often Status looks before it says that something has not arrived. A copy carries offsets once in a Pause.
+const looksAtOnce = 3
+
+// Status says how far the move is.
+func (j *Job) Status(ctx context.Context) (Status, error) {
+	s, goal, err := j.look(ctx)
+	if err != nil {
+		return Status{}, err
+	}
+	return j.status(s, goal), nil
+}
+
+func (j *Job) look(ctx context.Context) (s, goal *survey, err error) {
+	goal, err = j.surveyMove(ctx)
+	s = goal
+	for i := 1; i < looksAtOnce && err == nil && !j.status(s, goal).Arrived; i++ {
+		jobs.Receive(ctx, time.After(j.opts.Pause))
+		s, err = j.surveyMove(ctx)
+	}
+	return s, goal, err
+}
+
+// Await is Status that waits until a step is safe.
+func (j *Job) Await(ctx context.Context, safe func(Status) bool) (Status, error) {
+	for w := j.newWait(); ; {
+		st, err := j.Status(ctx)
+		if err != nil || safe(st) {
+			return st, err
+		}
+		if err := j.obstacle(st.Findings); err != nil {
+			return st, err
+		}
+		if w.isOver(st.left) {
+			st.addConsumers()
+			return st, fmt.Errorf("%w: the step is not safe yet. %v", ErrStalled, st.Findings.Of(migration.Waiting))
+		}
+		jobs.Receive(ctx, time.After(j.opts.Pause))
+	}
+}
+
+func (st *Status) addConsumers() {
+	if names := st.ConsumersOnKafka(); len(names) > 0 {
+		st.Findings.Add(migration.Waiting, "Groups have members on Kafka.", names...)
+	}
+}
+
+// wait ends when what is left has not fallen for some time.
+type wait struct {
+	patience time.Duration
+	least    int64
+	since    time.Time
+}
+
+func (j *Job) newWait() *wait { return &wait{patience: j.opts.Patience, least: math.MaxInt64} }
+
+func (w *wait) isOver(left int64) bool {
+	if left < w.least {
+		w.least, w.since = left, time.Now()
+	}
+	return time.Since(w.since) > w.patience
+}
