@@ -11,7 +11,7 @@ import (
 
 	"geminga/integration/internal/testkit"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/migration"
+	"geminga/pkg/migration/pulsarmove"
 )
 
 const (
@@ -80,7 +80,7 @@ func TestLifeOfAFunction(t *testing.T) {
 // move has one cluster play both, so it deletes the original before it creates the copy.
 func (r *rig) move(ctx context.Context, kind, name string) {
 	ns := naming.NamespaceName{Tenant: "public", Namespace: "default"}
-	commands := migration.PlanFunction(kind, ns, name, migration.FunctionConfig{Runtime: "JAVA"}).Commands
+	commands := pulsarmove.PlanFunction(kind, ns, name, pulsarmove.FunctionConfig{Runtime: "JAVA"}).Commands
 	last := len(commands) - 1
 	r.must(ctx, "developer", strings.Join(commands[:last], "\n"))
 	r.must(ctx, "developer", "pulsar-admin "+kind+"s delete --name "+name)

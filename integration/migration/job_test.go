@@ -24,9 +24,10 @@ import (
 	"time"
 
 	"geminga/integration/internal/testkit"
+	"geminga/pkg/migration"
+	"geminga/pkg/migration/pulsarmove"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/migration"
 )
 
 // rig is two Gemingas, of which "old" stands for Pulsar. A job reaches both through relays that watch it and can interrupt it.
@@ -35,7 +36,7 @@ type rig struct {
 	old, fresh side
 	web        map[side]string
 	oldRelay   string // its URL
-	options    migration.Options
+	options    pulsarmove.Options
 
 	mu      sync.Mutex
 	writes  int
@@ -52,7 +53,7 @@ type rig struct {
 
 func newRig(t *testing.T, oldSets ...string) *rig {
 	t.Parallel()
-	r := &rig{t: t, web: map[side]string{}, options: migration.Options{Pause: 20 * time.Millisecond, Patience: time.Minute}}
+	r := &rig{t: t, web: map[side]string{}, options: pulsarmove.Options{Pause: 20 * time.Millisecond, Patience: time.Minute}}
 	r.old, r.options.Pulsar = r.start("old",
 		append([]string{"defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0"}, oldSets...))
 	r.fresh, r.options.Geminga = r.start("geminga", slices.Concat(eager, []string{"ttlDurationDefaultInSeconds=1"}))
@@ -149,16 +150,16 @@ func (r *rig) locked(change func()) {
 	change()
 }
 
-func (r *rig) job() *migration.Job {
+func (r *rig) job() *pulsarmove.Job {
 	r.t.Helper()
-	j := testkit.Must[*migration.Job](r.t)(migration.Open(r.t.Context(), r.options))
+	j := testkit.Must[*pulsarmove.Job](r.t)(pulsarmove.Open(r.t.Context(), r.options))
 	r.t.Cleanup(j.Close)
 	return j
 }
 
 // interrupted runs a command again and again, and ends each run at the first step that no earlier run has made; with -full, at
 // each new request.
-func (r *rig) interrupted(least int, command func(context.Context, *migration.Job) error) {
+func (r *rig) interrupted(least int, command func(context.Context, *pulsarmove.Job) error) {
 	r.t.Helper()
 	r.locked(func() { r.seen = map[string]bool{} })
 	defer r.locked(func() { r.seen = nil })
@@ -178,30 +179,30 @@ func (r *rig) interrupted(least int, command func(context.Context, *migration.Jo
 	}
 }
 
-func copyAll(ctx context.Context, j *migration.Job) error {
+func copyAll(ctx context.Context, j *pulsarmove.Job) error {
 	if _, err := j.Copy(ctx); err != nil {
 		return err
 	}
-	_, err := j.Await(ctx, j.Update, func(s migration.Status) bool { return s.Total.Arrived })
+	_, err := j.Await(ctx, j.Update, func(s pulsarmove.Status) bool { return s.Total.Arrived })
 	return err
 }
 
-func finish(ctx context.Context, j *migration.Job) error {
+func finish(ctx context.Context, j *pulsarmove.Job) error {
 	_, err := j.Finish(ctx, false)
 	return err
 }
 
-func cancel(ctx context.Context, j *migration.Job) error {
+func cancel(ctx context.Context, j *pulsarmove.Job) error {
 	_, err := j.Cancel(ctx, false)
 	return err
 }
 
-func (r *rig) must(command func(context.Context, *migration.Job) error) {
+func (r *rig) must(command func(context.Context, *pulsarmove.Job) error) {
 	r.t.Helper()
 	testkit.AllSucceed(r.t, command(r.t.Context(), r.job()))
 }
 
-func (r *rig) refuses(command func(context.Context, *migration.Job) error, want error, words string) {
+func (r *rig) refuses(command func(context.Context, *pulsarmove.Job) error, want error, words string) {
 	r.t.Helper()
 	if err := command(r.t.Context(), r.job()); !errors.Is(err, want) || !strings.Contains(err.Error(), words) {
 		r.t.Fatalf("%v, want %v with %q", err, want, words)
@@ -315,7 +316,7 @@ func TestAMoveIsInterruptedAfterEachStep(t *testing.T) {
 		persistent/acme/shop/kept/schemaCompatibilityStrategy => null
 		schemas/acme/shop/kept/schema/0 => INT32
 		schemas/acme/shop/kept/schema => "type":"STRING","version":1`)
-	if journal := r.fresh.get("namespaces/" + migration.JournalNamespace + "/properties"); strings.Count(journal, "kind") != 1 {
+	if journal := r.fresh.get("namespaces/" + pulsarmove.JournalNamespace + "/properties"); strings.Count(journal, "kind") != 1 {
 		t.Errorf("the journal has more than the state: %s", journal)
 	}
 	r.consumes(r.fresh, "orders", "billing", "3 4 5")
@@ -334,11 +335,11 @@ func TestFinishLeavesNothingBehind(t *testing.T) {
 		PUT persistent/acme/shop/returns/partitions 2
 		PUT persistent/acme/shop/returns/subscription/billing`)
 	r.produce(r.old, "returns", "1", "2")
-	r.refuses(finish, migration.ErrUnderWay, "A subscription is not on Geminga yet")
-	r.refuses(finish, migration.ErrUnderWay, "not copied yet. Run copy. (acme/later)")
+	r.refuses(finish, pulsarmove.ErrUnderWay, "A subscription is not on Geminga yet")
+	r.refuses(finish, pulsarmove.ErrUnderWay, "not copied yet. Run copy. (acme/later)")
 	r.must(copyAll)
 	leave := r.connect(r.old)
-	r.refuses(finish, migration.ErrUnderWay, "Producers are connected to Pulsar. (acme/shop/orders)")
+	r.refuses(finish, pulsarmove.ErrUnderWay, "Producers are connected to Pulsar. (acme/shop/orders)")
 	from := []string{"--from", r.web[r.old], "--pause", "5ms"}
 	testkit.WantLine(t, r.cli(r.fresh, 0, append([]string{"migrate", "status", "--wait-for", "producers"}, from...)...),
 		"[####################] 100%", "not while Pulsar has 1 producer")
@@ -354,8 +355,8 @@ func TestFinishLeavesNothingBehind(t *testing.T) {
 			}
 		}
 	})
-	r.refuses(finish, migration.ErrUnderWay, "have changed on Pulsar")
-	r.refuses(finish, migration.ErrUnderWay, "have changed on Pulsar")
+	r.refuses(finish, pulsarmove.ErrUnderWay, "have changed on Pulsar")
+	r.refuses(finish, pulsarmove.ErrUnderWay, "have changed on Pulsar")
 	r.must(copyAll)
 	testkit.WantLine(t, r.cli(r.fresh, 0, append([]string{"migrate", "finish", "--yes"}, from...)...),
 		"Finished the move of 3 namespaces")
@@ -375,10 +376,10 @@ func TestGoingBackKeepsOtherClusters(t *testing.T) {
 	r.produce(r.old, "orders", "1")
 	r.must(copyAll)
 	r.old.has(`namespaces/acme/shop/replication => ["geminga","old","west"]`)
-	r.refuses(finish, migration.ErrUnderWay, "The cluster west stays in the list")
+	r.refuses(finish, pulsarmove.ErrUnderWay, "The cluster west stays in the list")
 	r.produce(r.fresh, "orders", "2")
 	leave := r.connect(r.fresh)
-	r.refuses(cancel, migration.ErrUnderWay, "Clients are connected to Geminga")
+	r.refuses(cancel, pulsarmove.ErrUnderWay, "Clients are connected to Geminga")
 	leave()
 	r.interrupted(5, cancel)
 	restored()
@@ -412,7 +413,7 @@ func TestPlanNamesWhatIsInTheWay(t *testing.T) {
 	} {
 		r.locked(func() { r.answers = map[string]string{c.path: c.answer} })
 		r.topicPolicies.Store(strings.HasSuffix(c.path, "/replication"))
-		plan := testkit.Must[migration.Plan](t)(r.job().Plan(t.Context()))
+		plan := testkit.Must[pulsarmove.Plan](t)(r.job().Plan(t.Context()))
 		if !slices.ContainsFunc(plan.Findings, func(f migration.Finding) bool {
 			return strings.HasPrefix(fmt.Sprint(f.Level, ": ", f), c.finding)
 		}) {
@@ -426,7 +427,7 @@ func TestPlanNamesWhatIsInTheWay(t *testing.T) {
 	r.options.ToGeminga.Needed = true
 	r.refuses(copyAll, migration.ErrBlocked, "--link-to-geminga")
 	r.options.ToGeminga.Needed, r.options.Only = false, []string{"acme/shp"}
-	r.refuses(copyAll, migration.ErrNoSuch, "acme/shp")
+	r.refuses(copyAll, pulsarmove.ErrNoSuch, "acme/shp")
 	r.locked(func() {
 		r.answers = map[string]string{
 			"/admin/v3/functions/acme/shop": `["enrich"]`, "/admin/v3/functions/acme/shop/enrich": `{"runtime":"GO"}`,
@@ -463,10 +464,10 @@ func TestABacklogThatIsNotSentIsAGap(t *testing.T) {
 		}
 	})
 	r.must(copyAll)
-	if status := testkit.Must[migration.Status](t)(r.job().Status(t.Context())); status.Total.SwitchConsumers {
+	if status := testkit.Must[pulsarmove.Status](t)(r.job().Status(t.Context())); status.Total.SwitchConsumers {
 		t.Errorf("%+v", status)
 	}
-	r.refuses(finish, migration.ErrUnderWay, "Geminga lacks messages that Pulsar has. (acme/shop/orders: 2 entries from ")
+	r.refuses(finish, pulsarmove.ErrUnderWay, "Geminga lacks messages that Pulsar has. (acme/shop/orders: 2 entries from ")
 	r.options.AcceptGaps = true
 	r.must(finish)
 }
@@ -486,7 +487,7 @@ func TestABusyTopicIsNoGap(t *testing.T) {
 			}
 		}
 	})
-	if status := testkit.Must[migration.Status](t)(r.job().Status(t.Context())); status.Total.Gaps {
+	if status := testkit.Must[pulsarmove.Status](t)(r.job().Status(t.Context())); status.Total.Gaps {
 		t.Error(status.Findings)
 	}
 }
@@ -513,7 +514,7 @@ func TestFollowCarriesWhatAppearsUntilTheMoveEnds(t *testing.T) {
 	arrives("shop/orders/stats", `"msgBacklog":1`)
 	arrives("shop/returns/subscriptions", "audit")
 	arrives("later/notes/subscriptions", "audit")
-	testkit.Must[migration.Status](t)(r.job().Await(t.Context(), r.job().Status, func(s migration.Status) bool {
+	testkit.Must[pulsarmove.Status](t)(r.job().Await(t.Context(), r.job().Status, func(s pulsarmove.Status) bool {
 		return s.Total.Finish
 	}))
 	r.must(finish)

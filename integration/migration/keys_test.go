@@ -9,9 +9,10 @@ import (
 
 	"geminga/integration/internal/testkit"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/migration"
+	"geminga/pkg/migration/pulsarmove"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/migration"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -146,22 +147,22 @@ func TestKeysThatAreNotCopiedAreAGap(t *testing.T) {
 	unreachable := func(context.Context, naming.TopicName) (*client.Client, error) { return nil, client.ErrUnreachable }
 	r.options.PulsarBrokers = unreachable
 	err := copyAll(t.Context(), r.job())
-	if !errors.Is(err, migration.ErrKeys) || r.old.get("namespaces/acme/shop/replication") != `["old"]` {
+	if !errors.Is(err, pulsarmove.ErrKeys) || r.old.get("namespaces/acme/shop/replication") != `["old"]` {
 		t.Fatalf("%v, and the clusters must not be linked", err)
 	}
 	r.options.AcceptGaps = true
 	r.must(copyAll)
 	r.options.AcceptGaps, r.options.PulsarBrokers = false, r.old.connect
 	r.must(copyAll)
-	r.refuses(finish, migration.ErrUnderWay, "Geminga lacks keys")
+	r.refuses(finish, pulsarmove.ErrUnderWay, "Geminga lacks keys")
 
 	// The messages alone tell it too, as they must for a topic that was compacted while it was linked.
 	r.old.do("DELETE persistent/%s/subscription/geminga-migration", prices)
-	r.refuses(finish, migration.ErrUnderWay, "Geminga lacks keys")
+	r.refuses(finish, pulsarmove.ErrUnderWay, "Geminga lacks keys")
 	testkit.WantLine(t, r.cli(r.fresh, 6, "migrate", "status", "acme/shop", "--wait-for", "consumers", "--from", r.web[r.old]),
 		"gap: Geminga lacks keys")
 	r.options.PulsarBrokers = unreachable
-	r.refuses(finish, migration.ErrUnderWay, "It is not known whether Geminga has the keys")
+	r.refuses(finish, pulsarmove.ErrUnderWay, "It is not known whether Geminga has the keys")
 	r.options.PulsarBrokers = r.old.connect
 
 	r.must(cancel)

@@ -14,11 +14,11 @@ import (
 	"geminga/integration/internal/testkit"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/replication"
+	"geminga/pkg/migration/pulsarmove"
+	"geminga/pkg/migration/verification"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/remote/entrycopy"
-	"geminga/pkg/migration"
-	"geminga/pkg/migration/verification"
 )
 
 var compared = flag.String("migration.verify", "", "numbers of messages for TestVerifyTime, separated by commas; none skips it")
@@ -73,7 +73,7 @@ func (e *estate) copyWithFault(body string) (id string) {
 func (e *estate) refusesToFinish(kind verification.Kind, id, words string) {
 	e.t.Helper()
 	e.migrate("verify", 6, words, "the entry "+id+" (producer ")
-	var report migration.Report
+	var report pulsarmove.Report
 	_ = json.NewDecoder(strings.NewReader(e.migrate("verify -o json", 6))).Decode(&report)
 	if p := report.Problems; report.Complete || len(p) != 1 || p[0].Kind != kind || p[0].Entries != 1 || p[0].First[0].ID != id {
 		e.t.Errorf("%+v", report)
@@ -153,7 +153,7 @@ func resumesAComparison(e *estate) {
 	e.fresh.do(`POST %s/dispatchRate {"dispatchThrottlingRateInMsg":2500,"ratePeriodInSecond":1}`, e.path("orders"))
 	first := e.command(e.t.Context(), "verify")
 	testkit.AllSucceed(e.t, first.Start())
-	checkpoints := "persistent/" + migration.JournalNamespace + "/verify-" + oldName + "/stats"
+	checkpoints := "persistent/" + pulsarmove.JournalNamespace + "/verify-" + oldName + "/stats"
 	testkit.AwaitTrue(e.t, "a checkpoint", func() bool {
 		stats := e.fresh.get(checkpoints)
 		return strings.Contains(stats, `"msgInCounter":`) && !strings.Contains(stats, `"msgInCounter":0`)

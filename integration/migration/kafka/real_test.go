@@ -238,7 +238,7 @@ func (m *move) interruptCopy() {
 		for ctx := testkit.Deadline(m.t, 2*time.Minute); bulkOn(m.fresh) < n; testkit.Wait(ctx, 100*time.Millisecond) {
 			if ctx.Err() != nil {
 				_ = cmd.Process.Kill()
-				m.t.Fatalf("the copy does not get on: %v\n%s", cmd.Wait(), cmd.Stderr)
+				m.t.Fatalf("the copy makes no progress: %v\n%s", cmd.Wait(), cmd.Stderr)
 			}
 		}
 		return cmd

@@ -8,8 +8,8 @@ import (
 	"geminga/pkg/cli/brokers"
 	"geminga/pkg/cli/contexts"
 	"geminga/pkg/cli/session"
+	"geminga/pkg/migration/pulsarmove"
 	"geminga/pkg/remote/adminclient"
-	"geminga/pkg/migration"
 )
 
 // find reads a flag that names a cluster: by the URL of its admin REST, by a client.conf, or by a context.
@@ -46,7 +46,7 @@ func connect(s *session.Session, c contexts.Context) (_ *adminclient.Client, err
 	return adminclient.New(o), nil
 }
 
-func brokersOf(s *session.Session, c contexts.Context, admin *adminclient.Client) migration.Connect {
+func brokersOf(s *session.Session, c contexts.Context, admin *adminclient.Client) pulsarmove.Connect {
 	return brokers.Cluster{
 		Session: s, Context: c, Admin: func() (*adminclient.Client, error) { return admin, nil }, Replicator: true,
 	}.Connect
@@ -55,8 +55,8 @@ func brokersOf(s *session.Session, c contexts.Context, admin *adminclient.Client
 func hasTLS(c contexts.Context) bool { return strings.HasPrefix(strings.ToLower(c.URL), "https") }
 
 // link never takes the credentials that the command itself uses: they would be stored in the other cluster.
-func link(s *session.Session, name string, used contexts.Context) (migration.Link, error) {
-	l := migration.Link{Needed: used.Credentials.IsSet() || hasTLS(used)}
+func link(s *session.Session, name string, used contexts.Context) (pulsarmove.Link, error) {
+	l := pulsarmove.Link{Needed: used.Credentials.IsSet() || hasTLS(used)}
 	if name == "" {
 		return l, nil
 	}

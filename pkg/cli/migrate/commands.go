@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/pulsarmove"
 )
 
 // move is one run of a command, with its flags.
@@ -25,8 +26,8 @@ type move struct {
 	follow, noWait            bool
 	waitFor                   string
 
-	job    *migration.Job
-	latest atomic.Pointer[migration.Progress] // for the line of progress
+	job    *pulsarmove.Job
+	latest atomic.Pointer[pulsarmove.Progress] // for the line of progress
 }
 
 // Command returns migrate with its commands.
@@ -101,7 +102,7 @@ func (m *move) command(name, short string, run func(context.Context) error) *cob
 		}
 		defer o.Pulsar.Close()
 		defer o.Geminga.Close()
-		m.job, err = migration.Open(ctx, o)
+		m.job, err = pulsarmove.Open(ctx, o)
 		if err != nil {
 			return explain(err)
 		}
@@ -110,8 +111,8 @@ func (m *move) command(name, short string, run func(context.Context) error) *cob
 	})
 }
 
-func (m *move) options(c session.Call) (o migration.Options, err error) {
-	o = migration.Options{Only: c.Args, AcceptGaps: m.acceptGaps, Pause: m.pause, Patience: m.patience}
+func (m *move) options(c session.Call) (o pulsarmove.Options, err error) {
+	o = pulsarmove.Options{Only: c.Args, AcceptGaps: m.acceptGaps, Pause: m.pause, Patience: m.patience}
 	source, err := find(m.Session, m.from)
 	if err != nil {
 		return o, err
@@ -138,14 +139,14 @@ func explain(err error) error {
 	switch {
 	case errors.Is(err, migration.ErrBlocked):
 		return session.Fail(session.Conflict, err, "")
-	case errors.Is(err, migration.ErrKeys):
+	case errors.Is(err, pulsarmove.ErrKeys):
 		return session.Fail(session.Unreachable, err, "Nothing is lost: run copy again where the brokers of both clusters can be "+
 			"reached. --accept-gaps goes on without these keys.")
-	case errors.Is(err, migration.ErrUnderWay):
+	case errors.Is(err, pulsarmove.ErrUnderWay):
 		return session.Fail(session.Conflict, err, "geminga migrate status shows what is under way, and verify what Geminga lacks.")
 	case errors.Is(err, migration.ErrStalled):
 		return session.Fail(session.Unreachable, err, "Nothing is lost: run the command again. --patience waits longer.")
-	case errors.Is(err, migration.ErrNoSuch):
+	case errors.Is(err, pulsarmove.ErrNoSuch):
 		return session.Fail(session.NotFound, err, "geminga migrate plan without names lists the namespaces.")
 	case errors.Is(err, migration.ErrNoMove):
 		return session.Fail(session.NotFound, err, "geminga migrate copy begins one.")
@@ -215,10 +216,10 @@ func (m *move) copy(ctx context.Context) error {
 // awaitCopy says what holds the copy up as soon as that is known, and with --follow when consumers can switch.
 func (m *move) awaitCopy(ctx context.Context) error {
 	said, arrived := map[string]bool{}, false
-	_, err := m.job.Await(ctx, m.job.Update, func(s migration.Status) bool {
+	_, err := m.job.Await(ctx, m.job.Update, func(s pulsarmove.Status) bool {
 		m.latest.Store(&s.Total)
 		for _, f := range s.Findings {
-			if f.Text == migration.OpenTransaction && !said[f.Text] {
+			if f.Text == pulsarmove.OpenTransaction && !said[f.Text] {
 				said[f.Text] = true
 				m.Err.Line("%s: %s", f.Level, terminal.Escape(f.String(), ""))
 			}
@@ -265,9 +266,9 @@ func (m *move) verify(ctx context.Context) error {
 }
 
 func (m *move) await(
-	ctx context.Context, look func(context.Context) (migration.Status, error), done func(migration.Progress) bool,
-) (migration.Status, error) {
-	return m.job.Await(ctx, look, func(s migration.Status) bool {
+	ctx context.Context, look func(context.Context) (pulsarmove.Status, error), done func(pulsarmove.Progress) bool,
+) (pulsarmove.Status, error) {
+	return m.job.Await(ctx, look, func(s pulsarmove.Status) bool {
 		m.latest.Store(&s.Total)
 		return done(s.Total)
 	})
@@ -276,11 +277,11 @@ func (m *move) await(
 func (m *move) status(ctx context.Context) error {
 	stop := m.busy()
 	status, err := m.job.Status(ctx)
-	safe := func(p migration.Progress) bool {
+	safe := func(p pulsarmove.Progress) bool {
 		return map[string]bool{"": true, "consumers": p.SwitchConsumers, "producers": p.SwitchProducers, "finish": p.Finish}[m.waitFor]
 	}
 	if err == nil && !safe(status.Total) {
-		status, err = m.await(ctx, m.job.Status, func(p migration.Progress) bool { return safe(p) || p.Arrived && !p.SwitchConsumers })
+		status, err = m.await(ctx, m.job.Status, func(p pulsarmove.Progress) bool { return safe(p) || p.Arrived && !p.SwitchConsumers })
 	}
 	stop()
 	if err != nil {
@@ -306,7 +307,7 @@ func (m *move) cancel(ctx context.Context) error {
 }
 
 func (m *move) end(
-	ctx context.Context, end func(context.Context, bool) (migration.Ending, error), verb, result string, warning ...string,
+	ctx context.Context, end func(context.Context, bool) (pulsarmove.Ending, error), verb, result string, warning ...string,
 ) error {
 	if m.force {
 		warning = append(warning, "With --force nothing is checked or compared: messages that are under way stay where they are.")

@@ -16,9 +16,9 @@ import (
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
+	"geminga/pkg/migration"
 	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration/kafkamove"
-	"geminga/pkg/migration"
 	"geminga/pkg/migration/registrycopy"
 )
 
@@ -132,14 +132,14 @@ func kafkaConfig(flag, name, registry string) (c kafkaclient.Config, err error) 
 func explainKafka(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):
-	case errors.Is(err, kafkamove.ErrBlocked):
+	case errors.Is(err, migration.ErrBlocked):
 		return session.Fail(session.Conflict, err, "geminga migrate status -o json names all findings.")
-	case errors.Is(err, kafkamove.ErrStalled):
+	case errors.Is(err, migration.ErrStalled):
 		return session.Fail(session.Unreachable, err,
 			"Records arrive only while copy or switch runs. Run the command again; --patience waits longer.")
 	case errors.Is(err, kafkamove.ErrNoSuch):
 		return session.Fail(session.NotFound, err, "geminga migrate plan without names lists the topics.")
-	case errors.Is(err, kafkamove.ErrNoMove):
+	case errors.Is(err, migration.ErrNoMove):
 		return session.Fail(session.NotFound, err, "geminga migrate copy begins a move.")
 	case kafkaclient.Denied(err), errors.Is(err, registrycopy.ErrDenied):
 		return session.Fail(session.Denied, err, "A move must read and describe everything on Kafka, and needs a superuser on Geminga.")
@@ -184,7 +184,7 @@ func (m *kafkaMove) copy(ctx context.Context) error {
 		m.Err.Line("The backlog has arrived: consumers can switch. The copy goes on until the move ends, or you press Ctrl-C.")
 	})
 	stop()
-	if errors.Is(err, kafkamove.ErrNoMove) {
+	if errors.Is(err, migration.ErrNoMove) {
 		return m.Done("The move has ended.")
 	}
 	return err

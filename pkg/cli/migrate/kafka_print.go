@@ -6,8 +6,8 @@ import (
 
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/migration/kafkamove"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkamove"
 )
 
 func printKafkaPlan(out *terminal.Stream, plan kafkamove.Status) {

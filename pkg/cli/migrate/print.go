@@ -8,9 +8,10 @@ import (
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/pulsarmove"
 )
 
-func printPlan(out *terminal.Stream, plan migration.Plan) {
+func printPlan(out *terminal.Stream, plan pulsarmove.Plan) {
 	at := func(address string) string { return ", reached at " + cmp.Or(address, "no known address") }
 	out.Fields("From", plan.Pulsar+", Pulsar "+plan.Version+at(plan.ToPulsar), "To", plan.Geminga+at(plan.ToGeminga))
 	var rows [][]string
@@ -46,7 +47,7 @@ func printFindings(out *terminal.Stream, findings migration.Findings) {
 }
 
 // bar is full only once everything has arrived.
-func bar(p migration.Progress) string {
+func bar(p pulsarmove.Progress) string {
 	percent := int64(100)
 	if !p.Arrived {
 		percent = min(99, max(0, p.Entries-p.ToSend)*100/max(p.Entries, 1))
@@ -54,11 +55,11 @@ func bar(p migration.Progress) string {
 	return fmt.Sprintf("%s %3d%%", terminal.Bar(percent, 100), percent)
 }
 
-func clients(c migration.Clients) string {
+func clients(c pulsarmove.Clients) string {
 	return units.Plural(c.Producers, "producer") + " and " + units.Plural(c.Consumers, "consumer")
 }
 
-func printStatus(out *terminal.Stream, status migration.Status) {
+func printStatus(out *terminal.Stream, status pulsarmove.Status) {
 	var rows [][]string
 	for _, n := range status.Namespaces {
 		rows = append(rows, []string{n.Name, bar(n), units.Count(n.ToSend), units.Count(n.ToReturn), units.Count(n.Again),
@@ -95,7 +96,7 @@ func printGaps(out *terminal.Stream, gaps migration.Findings) {
 	}
 }
 
-func printReport(out *terminal.Stream, r migration.Report, took time.Duration) {
+func printReport(out *terminal.Stream, r pulsarmove.Report, took time.Duration) {
 	var rows [][]string
 	for _, n := range r.Namespaces {
 		rows = append(rows, []string{n.Name, units.Count(n.Partitions), units.Count(n.Subscriptions), units.Count(n.Entries),
@@ -113,7 +114,7 @@ func printReport(out *terminal.Stream, r migration.Report, took time.Duration) {
 	}
 }
 
-func verdict(r migration.Report) string {
+func verdict(r pulsarmove.Report) string {
 	return fmt.Sprintf("Compared %s: Geminga has all that a consumer on Pulsar could get.",
 		units.Plural(r.Total.Messages, "message"))
 }

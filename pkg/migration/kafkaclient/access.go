@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -25,20 +27,17 @@ func (a ACL) String() string {
 
 // ACLs returns all. A cluster without an authorizer answers kerr.SecurityDisabled.
 func (c *Client) ACLs(ctx context.Context) (all []ACL, _ error) {
-	resp, err := ask[*kmsg.DescribeACLsResponse](ctx, c, c.conns, &kmsg.DescribeACLsRequest{
-		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-	})
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range resp.Resources {
-		for _, a := range r.ACLs {
-			all = append(all,
-				ACL{r.ResourceType, r.ResourcePatternType, r.ResourceName, a.Principal, a.Host, a.Operation, a.PermissionType})
+	filter := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations()
+	results, err := c.admin.DescribeACLs(ctx, filter.Allow().AllowHosts().Deny().DenyHosts())
+	for _, r := range results {
+		if r.Err != nil {
+			return nil, c.refusedWith("the ACLs", r.Err, r.ErrMessage)
+		}
+		for _, a := range r.Described {
+			all = append(all, ACL{a.Type, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission})
 		}
 	}
-	return all, c.refused("the ACLs", resp.ErrorCode, resp.ErrorMessage)
+	return all, c.failed("DescribeAcls", err)
 }
 
 // CreateACLs tries all, and returns the first refusal.
@@ -64,7 +63,7 @@ func (c *Client) CreateACLs(ctx context.Context, acls []ACL) (refused error) {
 
 // Quota is one value of one entity.
 type Quota struct {
-	Entity []kmsg.AlterClientQuotasRequestEntryEntity // by type
+	Entity kadm.ClientQuotaEntity // sorted by type
 	Key    string
 	Value  float64
 }
@@ -95,37 +94,25 @@ func (c *Client) Serves(ctx context.Context, key kmsg.Key) (bool, error) {
 
 // Quotas returns all.
 func (c *Client) Quotas(ctx context.Context) (all []Quota, _ error) {
-	resp, err := ask[*kmsg.DescribeClientQuotasResponse](ctx, c, c.conns, kmsg.NewPtrDescribeClientQuotasRequest())
-	if err != nil {
-		return nil, err
-	}
-	for _, entry := range resp.Entries {
-		var entity []kmsg.AlterClientQuotasRequestEntryEntity
-		for _, e := range entry.Entity {
-			entity = append(entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: e.Type, Name: e.Name})
-		}
-		slices.SortFunc(entity, func(a, b kmsg.AlterClientQuotasRequestEntryEntity) int { return cmp.Compare(a.Type, b.Type) })
-		for _, v := range entry.Values {
-			all = append(all, Quota{entity, v.Key, v.Value})
+	described, err := c.admin.DescribeClientQuotas(ctx, false, nil)
+	for _, q := range described {
+		slices.SortFunc(q.Entity, func(a, b kadm.ClientQuotaEntityComponent) int { return cmp.Compare(a.Type, b.Type) })
+		for _, v := range q.Values {
+			all = append(all, Quota{q.Entity, v.Key, v.Value})
 		}
 	}
-	return all, c.refused("the quotas", resp.ErrorCode, resp.ErrorMessage)
+	return all, c.failed("DescribeClientQuotas", err)
 }
 
 // SetQuota leaves the entity's other values alone.
 func (c *Client) SetQuota(ctx context.Context, q Quota) error {
-	resp, err := ask[*kmsg.AlterClientQuotasResponse](ctx, c, c.conns, &kmsg.AlterClientQuotasRequest{
-		Entries: []kmsg.AlterClientQuotasRequestEntry{
-			{Entity: q.Entity, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: q.Key, Value: q.Value}}},
-		},
+	results, err := c.admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{
+		{Entity: q.Entity, Ops: []kadm.AlterClientQuotaOp{{Key: q.Key, Value: q.Value}}},
 	})
-	if err != nil {
-		return err
+	if err != nil || len(results) == 0 {
+		return c.failed("AlterClientQuotas", err)
 	}
-	for _, e := range resp.Entries {
-		err = c.refused("the quota "+q.String(), e.ErrorCode, e.ErrorMessage)
-	}
-	return err
+	return c.refusedWith("the quota "+q.String(), results[0].Err, results[0].ErrMessage)
 }
 
 // Users returns those that have a password for SCRAM.
@@ -133,13 +120,6 @@ func (c *Client) Users(ctx context.Context) (names []string, _ error) {
 	if known, err := c.Serves(ctx, kmsg.DescribeUserSCRAMCredentials); !known {
 		return nil, err
 	}
-	resp, err := ask[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, c, c.conns, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range resp.Results {
-		names = append(names, r.User)
-	}
-	slices.Sort(names)
-	return names, c.refused("the users", resp.ErrorCode, resp.ErrorMessage)
+	users, err := c.admin.DescribeUserSCRAMs(ctx)
+	return slices.Sorted(maps.Keys(users)), c.failed("DescribeUserScramCredentials", err)
 }

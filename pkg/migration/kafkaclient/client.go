@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,6 +25,7 @@ const lastByName = 8
 type Client struct {
 	name    string // of the cluster, for errors
 	conns   *kgo.Client
+	admin   *kadm.Client
 	leaders map[string][]int32 // by topic; one is forgotten after an error
 }
 
@@ -36,6 +38,7 @@ func New(name string, c Config) (*Client, error) {
 	options := []kgo.Opt{
 		kgo.SeedBrokers(c.Brokers...), kgo.ClientID("geminga-migrate"), kgo.MaxVersions(versions), kgo.DisableClientMetrics(),
 		kgo.RequestRetries(2 + len(c.Brokers)), kgo.RequestTimeoutOverhead(time.Minute), kgo.ConnIdleTimeout(time.Minute),
+		kgo.MetadataMinAge(10 * time.Millisecond), // the least allowed; kadm answers from the cache for this long
 	}
 	if c.TLS != nil {
 		options = append(options, kgo.DialTLSConfig(c.TLS))
@@ -47,14 +50,14 @@ func New(name string, c Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return &Client{name: name, conns: conns, leaders: map[string][]int32{}}, nil
+	return &Client{name: name, conns: conns, admin: kadm.NewClient(conns), leaders: map[string][]int32{}}, nil
 }
 
 // Close ends the connections.
 func (c *Client) Close() { c.conns.Close() }
 
-// Passes reports that a request which has failed may succeed when it is sent again.
-func Passes(err error) bool { return errors.Is(err, ErrUnreachable) || kerr.IsRetriable(err) }
+// Retryable reports that a request which has failed may succeed when it is sent again.
+func Retryable(err error) bool { return errors.Is(err, ErrUnreachable) || kerr.IsRetriable(err) }
 
 // Denied reports that the credentials are wrong, or lack a permission.
 func Denied(err error) bool {
@@ -64,13 +67,29 @@ func Denied(err error) bool {
 
 func ask[R kmsg.Response](ctx context.Context, c *Client, to kmsg.Requestor, req kmsg.Request) (answer R, _ error) {
 	resp, err := to.Request(ctx, req)
-	if _, refused := errors.AsType[*kerr.Error](err); refused {
-		return answer, fmt.Errorf("%s: %w", c.name, err)
-	}
 	if err != nil {
-		return answer, fmt.Errorf("%w from %s to %s: %w", ErrUnreachable, c.name, kmsg.NameForKey(req.Key()), err)
+		return answer, c.failed(kmsg.NameForKey(req.Key()), err)
 	}
 	return resp.(R), nil
+}
+
+// failed names the request and the cluster in an error. An error without a code from Kafka means that no answer came.
+func (c *Client) failed(what string, err error) error {
+	if _, refused := errors.AsType[*kerr.Error](err); refused {
+		return fmt.Errorf("%s on %s: %w", what, c.name, err)
+	}
+	if err != nil {
+		return fmt.Errorf("%w from %s to %s: %w", ErrUnreachable, c.name, what, err)
+	}
+	return nil
+}
+
+// refusedWith is refused for a result of kadm.
+func (c *Client) refusedWith(what string, err error, message string) error {
+	if known, ok := errors.AsType[*kerr.Error](err); ok {
+		return c.refused(what, known.Code, &message)
+	}
+	return c.failed(what, err)
 }
 
 // refusal is an error code with the broker's own words, which say more than the code's description.

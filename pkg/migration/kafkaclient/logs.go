@@ -60,7 +60,7 @@ func (c *Client) atLeaders(
 	}
 	all.Wait()
 	for i, err := range errs {
-		if Passes(err) {
+		if Retryable(err) {
 			delete(c.leaders, parts[i].Topic)
 		}
 	}

@@ -26,33 +26,32 @@ type Topic struct {
 	Replicas int
 }
 
-// Describe returns those of some topics that exist, or all. It creates none.
+// ClusterID asks for no topic.
+func (c *Client) ClusterID(ctx context.Context) (string, error) {
+	m, err := c.admin.BrokerMetadata(ctx)
+	return m.Cluster, c.failed("Metadata", err)
+}
+
+// Describe returns the named topics that exist, or all topics if none is named. It creates none.
 func (c *Client) Describe(ctx context.Context, topics ...string) (Cluster, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	resp, err := ask[*kmsg.MetadataResponse](ctx, c, c.conns, req)
+	m, err := c.admin.Metadata(ctx, topics...)
 	if err != nil {
-		return Cluster{}, err
+		return Cluster{}, c.failed("Metadata", err)
 	}
-	cluster := Cluster{ID: text(resp.ClusterID), Topics: map[string]Topic{}}
-	for _, t := range resp.Topics {
-		if t.ErrorCode != 0 && topics == nil {
-			return cluster, c.refused(text(t.Topic), t.ErrorCode, nil)
+	cluster := Cluster{ID: m.Cluster, Topics: map[string]Topic{}}
+	for name, t := range m.Topics {
+		if t.Err != nil && topics == nil {
+			return cluster, c.failed(name, t.Err)
 		}
-		topic := Topic{ID: t.TopicID}
-		slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
-			return cmp.Compare(a.Partition, b.Partition)
-		})
-		for _, p := range t.Partitions {
+		topic := Topic{ID: t.ID}
+		for _, p := range t.Partitions.Sorted() {
 			topic.Leaders, topic.Replicas = append(topic.Leaders, p.Leader), len(p.Replicas)
 		}
-		if !t.IsInternal && t.ErrorCode == 0 {
-			cluster.Topics[text(t.Topic)] = topic
+		if !t.IsInternal && t.Err == nil {
+			cluster.Topics[name] = topic
 		}
 	}
-	return cluster, c.refused("Metadata", resp.ErrorCode, nil)
+	return cluster, nil
 }
 
 func text(s *string) string { return *cmp.Or(s, new("")) }
@@ -71,24 +70,19 @@ type Settings map[string]Setting
 func (c *Client) Configs(ctx context.Context, topics []string) (map[string]Settings, error) {
 	all := map[string]Settings{}
 	for some := range slices.Chunk(topics, perRequest) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		for _, name := range some {
-			req.Resources = append(req.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
-		}
-		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, c, c.conns, req)
+		described, err := c.admin.DescribeTopicConfigs(ctx, some...)
 		if err != nil {
-			return nil, err
+			return nil, c.failed("DescribeConfigs", err)
 		}
-		for _, r := range resp.Resources {
-			if err := c.refused("the configs of "+r.ResourceName, r.ErrorCode, r.ErrorMessage); err != nil {
-				return nil, err
+		for _, r := range described {
+			if r.Err != nil {
+				return nil, c.refusedWith("the configs of "+r.Name, r.Err, r.ErrMessage)
 			}
-			all[r.ResourceName] = Settings{}
+			all[r.Name] = Settings{}
 			for _, e := range r.Configs {
-				all[r.ResourceName][e.Name] = Setting{
-					Value: text(e.Value), Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig,
-					Default: e.Source == kmsg.ConfigSourceDefaultConfig || e.IsDefault,
+				all[r.Name][e.Key] = Setting{
+					Value: e.MaybeValue(), Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig,
+					Default: e.Source == kmsg.ConfigSourceDefaultConfig,
 				}
 			}
 		}
@@ -138,16 +132,9 @@ func (c *Client) Create(ctx context.Context, validateOnly bool, topics ...NewTop
 
 // Grow gives a topic so many partitions.
 func (c *Client) Grow(ctx context.Context, topic string, partitions int) error {
-	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: int32(partitions)}}
-	resp, err := ask[*kmsg.CreatePartitionsResponse](ctx, c, c.conns, req)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		err = c.refused(fmt.Sprintf("%d partitions for %s", partitions, topic), t.ErrorCode, t.ErrorMessage)
-	}
-	return err
+	results, err := c.admin.UpdatePartitions(ctx, partitions, topic)
+	r := results[topic]
+	return c.refusedWith(fmt.Sprintf("%d partitions for %s", partitions, topic), cmp.Or(err, r.Err), r.ErrMessage)
 }
 
 // Changes are new values of configs, by topic and name. Nil deletes one.

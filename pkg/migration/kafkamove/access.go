@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/security/acl"
 )
 
@@ -35,7 +35,7 @@ func (j *Job) readAccess(ctx context.Context, s *survey) error {
 		if j.skips(part.name) {
 			continue
 		}
-		if err := part.read(ctx, s); passes(err) {
+		if err := part.read(ctx, s); retryable(err) {
 			return err
 		} else if err != nil {
 			s.findings.Add(migration.Blocker, fmt.Sprintf("A request is refused. --skip %s goes on without it.", part.name), err.Error())
@@ -65,28 +65,28 @@ func without[T any](all, others []T) (rest []T) {
 }
 
 func (j *Job) readACLs(ctx context.Context, s *survey) error {
-	here, err := j.kafka.ACLs(ctx)
+	source, err := j.kafka.ACLs(ctx)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil
 	}
-	if len(here) == 0 {
+	if len(source) == 0 {
 		return err
 	}
-	there, err := j.geminga.ACLs(ctx)
+	target, err := j.geminga.ACLs(ctx)
 	if err != nil {
 		return err
 	}
-	s.compareACLs(here, there)
+	s.compareACLs(source, target)
 	return nil
 }
 
 // compareACLs copies nothing if Geminga cannot take a denial, since the rest would let in whom that keeps out.
-func (s *survey) compareACLs(here, there []kafkaclient.ACL) {
-	s.access.acls = len(here)
+func (s *survey) compareACLs(source, target []kafkaclient.ACL) {
+	s.access.acls = len(source)
 	s.findings.Add(migration.Note, "Put Kafka's super.users into superUserRoles. Clients that rely on "+
 		"allow.everyone.if.no.acl.found or ssl.principal.mapping.rules need ACLs of their own.")
 	lacksDenial := false
-	for _, a := range without(here, there) {
+	for _, a := range without(source, target) {
 		switch err := bindingOf(a).Validate(); {
 		case err == nil:
 			s.access.missingACLs = append(s.access.missingACLs, a)
@@ -103,7 +103,7 @@ func (s *survey) compareACLs(here, there []kafkaclient.ACL) {
 	if lacksDenial {
 		s.access.missingACLs = nil
 	}
-	for _, a := range without(there, here) {
+	for _, a := range without(target, source) {
 		s.findings.Add(migration.Note, "Geminga has ACLs that Kafka does not. Delete those that were revoked there.", a.String())
 	}
 }
@@ -121,13 +121,13 @@ func (j *Job) readQuotas(ctx context.Context, s *survey) error {
 		s.findings.Add(migration.Note, "This Kafka does not show its quotas, so they are not copied.")
 		return err
 	}
-	here, err := j.kafka.Quotas(ctx)
-	if len(here) == 0 {
+	source, err := j.kafka.Quotas(ctx)
+	if len(source) == 0 {
 		return err
 	}
-	there, err := j.geminga.Quotas(ctx)
-	s.access.quotas = len(here)
-	for _, q := range without(here, there) {
+	target, err := j.geminga.Quotas(ctx)
+	s.access.quotas = len(source)
+	for _, q := range without(source, target) {
 		if strings.HasSuffix(q.Key, "_byte_rate") {
 			s.access.missingQuotas = append(s.access.missingQuotas, q)
 		} else {
@@ -150,7 +150,7 @@ func (j *Job) copyAccess(ctx context.Context, s *survey) (err error) {
 			err = j.geminga.SetQuota(ctx, q)
 		}
 	}
-	if passes(err) {
+	if retryable(err) {
 		return err
 	}
 	if err != nil {

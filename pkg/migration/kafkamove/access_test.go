@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkaclient"
 )
 
 func TestNothingIsAllowedWithoutItsDenials(t *testing.T) {

@@ -114,25 +114,25 @@ func newComparison(compacted bool) *comparison {
 	return &comparison{compacted: compacted, outdated: map[[sha256.Size]byte]int64{}}
 }
 
-func (c *comparison) run(here, there *records) error {
+func (c *comparison) run(source, target *records) error {
 	for {
-		if c.passEqualBatch(here, there) {
+		if c.passEqualBatch(source, target) {
 			continue
 		}
-		a, b := here.peek(), there.peek()
-		if err := cmp.Or(here.err, there.err); err != nil || min(a.offset, b.offset) == noRecord {
+		a, b := source.peek(), target.peek()
+		if err := cmp.Or(source.err, target.err); err != nil || min(a.offset, b.offset) == noRecord {
 			return err
 		}
 		if b.offset < a.offset {
-			if b.offset >= here.from {
-				c.onlyThere(b)
+			if b.offset >= source.from {
+				c.onlyOnTarget(b)
 			}
-			there.drop()
+			target.drop()
 			continue
 		}
 		c.records++
 		c.replace(a)
-		here.drop()
+		source.drop()
 		if a.offset < b.offset {
 			c.note(lacking, a.offset)
 			continue
@@ -140,30 +140,30 @@ func (c *comparison) run(here, there *records) error {
 		if !a.equals(b) {
 			c.note(differing, a.offset)
 		}
-		there.drop()
+		target.drop()
 	}
 }
 
 // passEqualBatch saves decoding where both sides have the same bytes.
-func (c *comparison) passEqualBatch(here, there *records) bool {
-	if len(here.decoded)+len(there.decoded)+len(c.outdated) > 0 {
+func (c *comparison) passEqualBatch(source, target *records) bool {
+	if len(source.decoded)+len(target.decoded)+len(c.outdated) > 0 {
 		return false
 	}
-	a, b := here.batch(), there.batch()
+	a, b := source.batch(), target.batch()
 	if a == nil || b == nil || a.Aborted != b.Aborted {
 		return false
 	}
 	h := kafkabatch.HeaderOf(a.Data)
-	if h != kafkabatch.HeaderOf(b.Data) || h.BaseOffset < max(here.from, there.from) ||
-		!bytes.Equal(kafkabatch.Content(a.Data), kafkabatch.Content(b.Data)) || h.Next() > min(here.until, there.until) {
+	if h != kafkabatch.HeaderOf(b.Data) || h.BaseOffset < max(source.from, target.from) ||
+		!bytes.Equal(kafkabatch.Content(a.Data), kafkabatch.Content(b.Data)) || h.Next() > min(source.until, target.until) {
 		return false
 	}
 	c.records += int64(h.Records)
-	here.batches, there.batches = here.batches[1:], there.batches[1:]
+	source.batches, target.batches = source.batches[1:], target.batches[1:]
 	return true
 }
 
-func (c *comparison) onlyThere(r *record) {
+func (c *comparison) onlyOnTarget(r *record) {
 	switch {
 	case !c.compacted:
 		c.note(surplus, r.offset)

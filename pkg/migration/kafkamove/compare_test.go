@@ -29,8 +29,8 @@ func side(text string) *records {
 
 func TestComparison(t *testing.T) {
 	for _, c := range []struct {
-		compacted                bool
-		here, there, later, want string
+		compacted                   bool
+		source, target, later, want string
 	}{
 		{false, "0a1,1b1 !2a2", "0a1,1b1 !2a2", "", "3"},
 		{false, "0a1,2b1 3c1", "0a1 2b1 3c1", "", "3"},
@@ -44,7 +44,7 @@ func TestComparison(t *testing.T) {
 		{true, "!2a2", "0a1 !2a2", "", "1 undeleted:1@0"},
 	} {
 		both := newComparison(c.compacted)
-		if both.run(side(c.here), side(c.there)) != nil || both.end(side(c.later)) != nil {
+		if both.run(side(c.source), side(c.target)) != nil || both.end(side(c.later)) != nil {
 			t.Fatal("a batch cannot be read")
 		}
 		got := fmt.Sprint(both.records)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/kafkaimport"
-	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkaclient"
 )
 
 // Copy ends when Geminga has all that Kafka had at its start.
@@ -40,10 +40,9 @@ func (j *Job) Follow(ctx context.Context, arrived func()) error {
 			hasArrived = true
 			arrived()
 		}
-		st.Findings = nil // consumers on Geminga depend on it, so no single topic or group may end it
-		return len(s.topics) == 0, nil
+		return len(s.topics) == 0, nil // consumers on Geminga depend on it, so no single topic or group may end it
 	})
-	return cmp.Or(err, ErrNoMove)
+	return cmp.Or(err, migration.ErrNoMove)
 }
 
 // copyUntil copies in rounds, each with a new survey, while a pump sends the records. done may add what it waits for to the
@@ -57,8 +56,9 @@ func (j *Job) copyUntil(ctx context.Context, goal *survey, done func(*survey, *S
 		return Status{}, err
 	}
 	defer p.stop()
-	for s, w := goal, j.newWait(); ; s = nil {
-		s, err = j.round(ctx, s, p)
+	for s, stalls := goal, j.newStallDetector(); ; s = nil {
+		began := time.Now()
+		s, err = j.round(ctx, s, p, stalls)
 		if err != nil {
 			return Status{}, err
 		}
@@ -67,8 +67,8 @@ func (j *Job) copyUntil(ctx context.Context, goal *survey, done func(*survey, *S
 		if over, err := done(s, &st); over || err != nil {
 			return st, err
 		}
-		if waiting := st.Findings.Of(migration.Waiting); len(waiting) > 0 && w.isOver(st.left) {
-			return st, fmt.Errorf("%w: %v%s", ErrStalled, waiting, p.lastError())
+		if err := stalls.Observe(began, time.Now(), st.delays()); err != nil && !j.opts.endless {
+			return st, fmt.Errorf("%w%s", err, p.lastError())
 		}
 		select {
 		case <-ctx.Done():
@@ -80,12 +80,12 @@ func (j *Job) copyUntil(ctx context.Context, goal *survey, done func(*survey, *S
 
 // round acts on a survey, and makes a new one if there is none or if a step fails. It copies records only after the rules that
 // protect them, and the schemas that they need.
-func (j *Job) round(ctx context.Context, s *survey, p *pump) (*survey, error) {
+func (j *Job) round(ctx context.Context, s *survey, p *pump, stalls *stallDetector) (*survey, error) {
 	feed := func(_ context.Context, s *survey) error {
 		p.feed(s)
 		return nil
 	}
-	err := j.opts.persist(ctx, func() (err error) {
+	err := j.opts.retry(ctx, func() (err error) {
 		if s == nil {
 			s, err = j.surveyOnce(ctx)
 		}
@@ -94,6 +94,7 @@ func (j *Job) round(ctx context.Context, s *survey, p *pump) (*survey, error) {
 		}
 		if err != nil {
 			s = nil
+			stalls.PollFailed()
 		}
 		return err
 	})
@@ -105,7 +106,7 @@ func (j *Job) show(st *Status) {
 	for _, t := range st.Topics {
 		all, left = all+t.Offsets, left+t.ToCopy
 	}
-	j.begin("Copying", max(0, all-left), all)
+	j.activity.Begin("Copying", all).Store(max(0, all-left))
 }
 
 // Switch copies until Kafka's topics have had no record for a Pause, and then lets Geminga's take producers. Unless forced, it
@@ -151,7 +152,7 @@ func (j *Job) Switch(ctx context.Context, force bool) (int, error) {
 
 // changeMarks takes the marks as they are afterwards. The registry comes first: a step that has no marks left is not repeated.
 func (j *Job) changeMarks(ctx context.Context, changes kafkaclient.Changes, marks map[string]kafkaimport.Mark) error {
-	return j.opts.persist(ctx, func() error {
+	return j.opts.retry(ctx, func() error {
 		if err := j.setRegistryMode(ctx, marks); err != nil {
 			return err
 		}

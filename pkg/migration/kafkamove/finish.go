@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"geminga/pkg/messaging/kafkaimport"
-	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkaclient"
 )
 
 // Finish verifies the switched topics, and ends their move.
@@ -43,7 +43,7 @@ func (j *Job) mayFinish(ctx context.Context) (*survey, error) {
 		}
 	}
 	if waiting := st.Findings.Of(migration.Waiting); len(waiting) > 0 {
-		return nil, fmt.Errorf("%w: %v", ErrBlocked, waiting)
+		return nil, fmt.Errorf("%w: %v", migration.ErrBlocked, waiting)
 	}
 	return s, j.obstacle(st.Findings)
 }
@@ -53,11 +53,11 @@ func (j *Job) mayFinish(ctx context.Context) (*survey, error) {
 func (j *Job) Cancel(ctx context.Context, force bool) (int, error) {
 	var prefix string
 	if !force {
-		here, err := j.kafka.Describe(ctx)
+		source, err := j.kafka.Describe(ctx)
 		if err != nil {
 			return 0, err
 		}
-		prefix = here.ID + "/"
+		prefix = source.ID + "/"
 	}
 	_, configs, err := j.readTarget(ctx)
 	if err != nil {
@@ -66,7 +66,7 @@ func (j *Job) Cancel(ctx context.Context, force bool) (int, error) {
 	marks := marksOf(configs, prefix)
 	for _, name := range slices.Sorted(maps.Keys(marks)) {
 		if !force && marks[name].Switched && j.selects(name) {
-			return 0, fmt.Errorf("%w: %s is switched, and Kafka lacks what it has got since; --force cancels anyway", ErrBlocked, name)
+			return 0, fmt.Errorf("%w: %s is switched, and Kafka lacks what it has got since; --force cancels anyway", migration.ErrBlocked, name)
 		}
 	}
 	return j.removeMarks(ctx, marks)
@@ -81,7 +81,7 @@ func (j *Job) removeMarks(ctx context.Context, marks map[string]kafkaimport.Mark
 		}
 	}
 	if len(changes) == 0 {
-		return 0, ErrNoMove
+		return 0, migration.ErrNoMove
 	}
 	return len(changes), j.changeMarks(ctx, changes, marks)
 }

@@ -9,14 +9,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/sys/jobs"
 )
 
 // readGroups keeps the groups that have offsets in the selected topics, with only those.
 func (j *Job) readGroups(ctx context.Context, s *survey) (err error) {
-	s.groupsThere, err = j.geminga.Groups(ctx) // first, so that a copy which runs beside does not seem ahead of Kafka
+	s.targetGroups, err = j.geminga.Groups(ctx) // first, so that a copy which runs beside does not seem ahead of Kafka
 	if err == nil {
 		s.groups, err = j.kafka.Groups(ctx)
 	}
@@ -44,15 +44,15 @@ func (s *survey) groupIDs() []string { return slices.Sorted(maps.Keys(s.groups))
 // toCommit returns the offsets that a group is to get on Geminga now. One goes back only while the group has members on Kafka,
 // since it may otherwise have read on Geminga.
 func (s *survey) toCommit(id string) map[kafkaclient.Partition]kafkaclient.Committed {
-	here, there := s.groups[id], s.groupsThere[id]
+	source, target := s.groups[id], s.targetGroups[id]
 	offsets := map[kafkaclient.Partition]kafkaclient.Committed{}
-	for name, c := range here.Offsets {
+	for name, c := range source.Offsets {
 		p := s.partition(name)
-		if p == nil || there.Active || !p.topic.begun() || p.topic.writtenLate() {
+		if p == nil || target.Active || !p.topic.begun() || p.topic.writtenLate() {
 			continue
 		}
-		old, has := there.Offsets[name]
-		rewound := here.Active && c.Offset < old.Offset
+		old, has := target.Offsets[name]
+		rewound := source.Active && c.Offset < old.Offset
 		c.Offset = min(c.Offset, p.reached(), p.end)
 		if !has || c.Offset > old.Offset || rewound {
 			offsets[name] = c
@@ -68,7 +68,7 @@ func (j *Job) copyOffsets(ctx context.Context, s *survey) (err error) {
 	jobs.All(len(ids), func(i int) { errs[i] = j.geminga.Commit(ctx, ids[i], s.toCommit(ids[i])) })
 	for _, failed := range errs {
 		switch {
-		case passes(failed):
+		case retryable(failed):
 			err = failed
 		case failed != nil && !errors.Is(failed, kerr.UnknownMemberID): // that says that it has got members meanwhile
 			s.findings.Add(migration.Blocker, "Geminga refuses a group's offsets.", failed.Error())
@@ -77,24 +77,24 @@ func (j *Job) copyOffsets(ctx context.Context, s *survey) (err error) {
 	if len(ids) == 0 {
 		return nil
 	}
-	there, readErr := j.geminga.Groups(ctx)
+	target, readErr := j.geminga.Groups(ctx)
 	if readErr == nil {
-		s.groupsThere = there
+		s.targetGroups = target
 	}
 	return cmp.Or(err, readErr)
 }
 
 // groupStatus says how far a group is. goal has the offsets that should have arrived.
 func (s *survey) groupStatus(id string, goal *survey, findings *migration.Findings) GroupStatus {
-	here, there := s.groups[id], s.groupsThere[id]
-	g := GroupStatus{Name: id, OnKafka: here.Active, OnGeminga: there.Active}
+	source, target := s.groups[id], s.targetGroups[id]
+	g := GroupStatus{Name: id, OnKafka: source.Active, OnGeminga: target.Active}
 	var missing, behind, ahead bool
-	for name, c := range here.Offsets {
+	for name, c := range source.Offsets {
 		p := s.partition(name)
 		if p == nil || p.topic.writtenLate() {
 			continue
 		}
-		old, has := there.Offsets[name]
+		old, has := target.Offsets[name]
 		g.Again += max(0, min(c.Offset, p.end)-max(old.Offset, p.start))
 		missing = missing || !has
 		behind = behind || old.Offset < min(c.Offset, p.stable, goal.groups[id].Offsets[name].Offset)

@@ -18,9 +18,9 @@ func TestWhichOffsetAGroupGets(t *testing.T) {
 		return map[string]kafkaclient.Group{"g": g}
 	}
 	for what, c := range map[string]struct {
-		here, there  map[string]kafkaclient.Group
-		copied, want int64
-		switchedAt   int64
+		source, target map[string]kafkaclient.Group
+		copied, want   int64
+		switchedAt     int64
 	}{
 		"the first":                    {group(50, true), group(none, false), 100, 50, 0},
 		"before any record":            {group(50, true), group(none, false), 0, 10, 0},
@@ -33,7 +33,7 @@ func TestWhichOffsetAGroupGets(t *testing.T) {
 	} {
 		one := &topic{mark: kafkaimport.Mark{Source: "a/b", Switched: c.switchedAt > 0, Ends: c.switchedAt}}
 		one.partitions = []*partition{{topic: one, start: 10, stable: 100, end: 100, copied: c.copied}}
-		s := survey{byName: map[string]*topic{"t": one}, groups: c.here, groupsThere: c.there}
+		s := survey{byName: map[string]*topic{"t": one}, groups: c.source, targetGroups: c.target}
 		if got, ok := s.toCommit("g")[name]; ok != (c.want != none) || ok && got.Offset != c.want {
 			t.Errorf("%s: %d, %t", what, got.Offset, ok)
 		}

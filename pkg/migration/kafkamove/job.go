@@ -1,28 +1,20 @@
 package kafkamove
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path"
 	"slices"
-	"sync/atomic"
 	"time"
 
-	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration/registrycopy"
-	"geminga/pkg/sys/jobs"
 )
 
-// Errors of a job. Others are those of its clients.
-var (
-	ErrBlocked = errors.New("the move cannot go on")
-	ErrStalled = errors.New("the move does not get on")
-	ErrNoMove  = errors.New("none of these topics is being moved")
-	ErrNoSuch  = errors.New("no topic on Kafka matches")
-)
+// ErrNoSuch says that a pattern selects nothing.
+var ErrNoSuch = errors.New("no topic on Kafka matches")
 
 // What Options.Skip can name.
 const (
@@ -43,7 +35,7 @@ type Options struct {
 	AcceptGaps bool
 	// Streams is how many sets of connections copy and compare records.
 	Streams int
-	// Pause is the time between two looks. Patience ends a wait in which nothing gets on.
+	// Pause is the time between two polls. Patience is how long a command waits without progress.
 	Pause, Patience time.Duration
 	// Say gets what holds Follow up.
 	Say func(migration.Finding)
@@ -59,7 +51,7 @@ type Job struct {
 
 	defaults map[string]string // the configs of a new topic on Geminga
 	begun    map[[16]byte]bool // by their ids on Geminga, the topics that this run has seen with a mark
-	doing    atomic.Pointer[activity]
+	activity migration.Activity
 }
 
 // clients are one for each side.
@@ -123,49 +115,24 @@ func matchesAny(patterns []string, topic string) bool {
 	})
 }
 
-// activity counts in offsets.
-type activity struct {
-	what string
-	done atomic.Int64
-	all  int64
+// Doing says what the job is busy with, and how many offsets it has got through.
+func (j *Job) Doing() (what string, done, all int64) { return j.activity.Doing() }
+
+func retryable(err error) bool {
+	return kafkaclient.Retryable(err) || errors.Is(err, registrycopy.ErrUnreachable)
 }
 
-func (j *Job) begin(what string, done, all int64) *activity {
-	a := &activity{what: what, all: all}
-	a.done.Store(done)
-	j.doing.Store(a)
-	return a
-}
-
-// Doing says what the job is at.
-func (j *Job) Doing() (what string, done, all int64) {
-	a := cmp.Or(j.doing.Load(), &activity{what: "Reading both clusters"})
-	return a.what, a.done.Load(), a.all
-}
-
-func passes(err error) bool {
-	return kafkaclient.Passes(err) || errors.Is(err, registrycopy.ErrUnreachable)
-}
-
-// persist repeats a step that fails for passing reasons, for as long as Patience allows.
-func (o *Options) persist(ctx context.Context, step func() error) error {
-	var since time.Time
+// retry repeats a step that fails with a retryable error, for as long as Patience allows.
+func (o *Options) retry(ctx context.Context, step func() error) error {
 	for {
-		err := step()
-		since = cmp.Or(since, time.Now())
+		err := migration.Retry{Retryable: retryable, Interval: retryPause, Timeout: o.Patience}.Do(ctx, step)
 		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case !passes(err):
+		case !retryable(err):
 			return err
-		case time.Since(since) <= o.Patience:
-		case o.endless:
-			o.Say(migration.Finding{Level: migration.Waiting, Text: err.Error()})
-			since = time.Now()
-		default:
-			return fmt.Errorf("%w: %w", ErrStalled, err)
+		case !o.endless:
+			return fmt.Errorf("%w for %v: %w", migration.ErrStalled, o.Patience, err)
 		}
-		jobs.Receive(ctx, time.After(retryPause))
+		o.Say(migration.Finding{Level: migration.Waiting, Text: err.Error()})
 	}
 }
 
@@ -178,5 +145,5 @@ func (j *Job) obstacle(all migration.Findings) error {
 	if len(found) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: %v", ErrBlocked, found)
+	return fmt.Errorf("%w: %v", migration.ErrBlocked, found)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"geminga/pkg/messaging/kafkaimport"
-	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -62,7 +62,7 @@ func (f *flow) fail(err error) {
 }
 
 // isRefusal leaves an offset out of range to the survey, which knows the reason.
-func isRefusal(err error) bool { return !passes(err) && !errors.Is(err, kerr.OffsetOutOfRange) }
+func isRefusal(err error) bool { return !retryable(err) && !errors.Is(err, kerr.OffsetOutOfRange) }
 
 type stream struct {
 	clients
@@ -102,7 +102,7 @@ func (p *pump) feed(s *survey) {
 		}
 		key := flowKey{part.Partition, part.topic.source}
 		f := p.flows[key]
-		_, hadMark := part.topic.configsThere[kafkaimport.Config]
+		_, hadMark := part.topic.targetConfigs[kafkaimport.Config]
 		if f == nil || !hadMark || part.copied < f.latest.Load().copied { // it is new, made again, or restored from a backup
 			f = &flow{stream: len(p.flows) % len(p.streams), next: -1, goal: part.stable}
 			p.flows[key] = f

@@ -2,8 +2,6 @@ package kafkamove
 
 import (
 	"context"
-	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -27,7 +25,7 @@ type Status struct {
 	SwitchProducers bool `json:"switchProducers"`
 	Finish          bool `json:"finish"`
 
-	left int64 // falls while the move gets on
+	backlogs []delay // of the topics that have not reached the goal
 }
 
 // TopicStatus describes one.
@@ -70,7 +68,6 @@ func (j *Job) status(s, goal *survey) Status {
 			st.Findings.Add(migration.Waiting, "Schemas have not arrived yet.", s.schemas.Missing...)
 		}
 	}
-	st.left += int64(onKafka)
 	st.Arrived = len(st.Findings.Of(migration.Waiting)) == 0
 	st.SwitchConsumers = st.Arrived && j.obstacle(st.Findings) == nil
 	st.SwitchProducers = st.SwitchConsumers && onKafka == 0
@@ -80,12 +77,14 @@ func (j *Job) status(s, goal *survey) Status {
 
 func (st *Status) addTopic(t *topic, goal *survey) {
 	row := TopicStatus{Name: t.name, State: "copying", Partitions: len(t.partitions), Configs: len(t.configs)}
-	var left int64
+	var flow migration.Flow[logOffset]
 	for _, p := range t.partitions {
 		row.Offsets += p.end - p.start
 		row.ToCopy += max(0, p.end-p.reached())
 		if then := goal.partition(p.Partition); then != nil {
-			left += max(0, then.stable-p.copied)
+			flow.Sent += logOffset(min(p.copied, then.stable))
+			flow.Last += logOffset(then.stable)
+			flow.Backlog += max(0, then.stable-p.copied)
 			if p.stable == then.stable && p.stable < then.end {
 				st.Findings.Add(migration.Note, "Nothing behind an open transaction is copied until it ends.", t.name)
 			}
@@ -99,9 +98,9 @@ func (st *Status) addTopic(t *topic, goal *survey) {
 	case !t.begun():
 		row.State = "new"
 		fallthrough
-	case left > 0 || t.partitionsThere < len(t.partitions):
-		st.left += left
-		st.Findings.Add(migration.Waiting, "Records have not arrived yet.", t.name)
+	case flow.Backlog > 0 || t.targetPartitions < len(t.partitions):
+		st.backlogs = append(st.backlogs, delay{Subject: t.name, Reason: recordsBehind, Flow: &flow})
+		st.Findings.Add(migration.Waiting, recordsBehind, t.name)
 	}
 	st.Topics = append(st.Topics, row)
 }
@@ -151,7 +150,8 @@ func (j *Job) look(ctx context.Context) (s, goal *survey, err error) {
 
 // Await is Status that waits until a step is safe.
 func (j *Job) Await(ctx context.Context, safe func(Status) bool) (Status, error) {
-	for w := j.newWait(); ; {
+	for stalls := j.newStallDetector(); ; {
+		began := time.Now()
 		st, err := j.Status(ctx)
 		if err != nil || safe(st) {
 			return st, err
@@ -159,9 +159,9 @@ func (j *Job) Await(ctx context.Context, safe func(Status) bool) (Status, error)
 		if err := j.obstacle(st.Findings); err != nil {
 			return st, err
 		}
-		if w.isOver(st.left) {
-			st.addConsumers()
-			return st, fmt.Errorf("%w: the step is not safe yet. %v", ErrStalled, st.Findings.Of(migration.Waiting))
+		st.addConsumers()
+		if err := stalls.Observe(began, time.Now(), st.delays()); err != nil {
+			return st, err
 		}
 		jobs.Receive(ctx, time.After(j.opts.Pause))
 	}
@@ -169,22 +169,6 @@ func (j *Job) Await(ctx context.Context, safe func(Status) bool) (Status, error)
 
 func (st *Status) addConsumers() {
 	if names := st.ConsumersOnKafka(); len(names) > 0 {
-		st.Findings.Add(migration.Waiting, "Groups have members on Kafka.", names...)
+		st.Findings.Add(migration.Waiting, groupsOnKafka, names...)
 	}
-}
-
-// wait ends when what is left has not fallen for some time.
-type wait struct {
-	patience time.Duration
-	least    int64
-	since    time.Time
-}
-
-func (j *Job) newWait() *wait { return &wait{patience: j.opts.Patience, least: math.MaxInt64} }
-
-func (w *wait) isOver(left int64) bool {
-	if left < w.least {
-		w.least, w.since = left, time.Now()
-	}
-	return time.Since(w.since) > w.patience
 }

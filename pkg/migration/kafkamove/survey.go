@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"geminga/pkg/messaging/kafkaimport"
-	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration/registrycopy"
 )
 
@@ -28,10 +28,10 @@ type survey struct {
 	byName  map[string]*topic
 	marks   map[string]kafkaimport.Mark // of all topics on Geminga that come from this Kafka
 
-	groups, groupsThere map[string]kafkaclient.Group
-	access              access
-	schemas             *registrycopy.Difference // nil: none are moved
-	findings            migration.Findings
+	groups, targetGroups map[string]kafkaclient.Group
+	access               access
+	schemas              *registrycopy.Difference // nil: none are moved
+	findings             migration.Findings
 }
 
 // topic is one of Kafka's. What is named there is Geminga's.
@@ -42,11 +42,11 @@ type topic struct {
 	configs      map[string]string // that its copy is to have
 	compacted    bool
 
-	idThere         [16]byte
-	partitionsThere int
-	configsThere    kafkaclient.Settings
-	mark            kafkaimport.Mark
-	blocked         bool // nothing of it is copied
+	targetID         [16]byte
+	targetPartitions int
+	targetConfigs    kafkaclient.Settings
+	mark             kafkaimport.Mark
+	blocked          bool // nothing of it is copied
 }
 
 type partition struct {
@@ -96,27 +96,27 @@ func (j *Job) meet(ctx context.Context) error {
 		Name: "geminga-migrate-" + rand.Text(), Partitions: 1, Replicas: -1,
 		Configs: map[string]string{kafkaimport.Config: kafkaimport.Mark{Source: "none"}.String()},
 	}
-	from, err := j.kafka.Describe(ctx, probe.Name)
+	from, err := j.kafka.ClusterID(ctx)
 	if err != nil {
 		return err
 	}
-	to, err := j.geminga.Describe(ctx, probe.Name)
+	to, err := j.geminga.ClusterID(ctx)
 	if err != nil {
 		return err
 	}
-	if from.ID == to.ID {
-		return fmt.Errorf("%w: --from and --to name the same cluster", ErrBlocked)
+	if from == to {
+		return fmt.Errorf("%w: --from and --to name the same cluster", migration.ErrBlocked)
 	}
 	if j.fromRegistry != nil {
 		if err := cmp.Or(j.fromRegistry.Ping(ctx), j.toRegistry.Ping(ctx)); err != nil {
 			return err
 		}
 	}
-	return j.opts.persist(ctx, func() error {
+	return j.opts.retry(ctx, func() error {
 		made, err := j.geminga.Create(ctx, true, probe)
 		j.defaults = made[probe.Name].Configs
 		if errors.Is(made[probe.Name].Err, kerr.InvalidConfig) {
-			return fmt.Errorf("%w: --to names no Geminga, or one that is too old to take a copy from Kafka", ErrBlocked)
+			return fmt.Errorf("%w: --to names no Geminga, or one that is too old to take a copy from Kafka", migration.ErrBlocked)
 		}
 		return cmp.Or(err, made[probe.Name].Err)
 	})
@@ -129,7 +129,7 @@ func (j *Job) survey(ctx context.Context) (s *survey, err error) {
 			return nil, err
 		}
 	}
-	err = j.opts.persist(ctx, func() error {
+	err = j.opts.retry(ctx, func() error {
 		s, err = j.surveyOnce(ctx)
 		return err
 	})
@@ -154,17 +154,17 @@ func (s *survey) run(ctx context.Context, steps ...func(context.Context, *survey
 func (j *Job) surveyMove(ctx context.Context) (*survey, error) {
 	s, err := j.survey(ctx)
 	if err == nil && !slices.ContainsFunc(s.topics, (*topic).begun) {
-		err = ErrNoMove
+		err = migration.ErrNoMove
 	}
 	return s, err
 }
 
 func (j *Job) readTopics(ctx context.Context, s *survey) error {
-	here, err := j.kafka.Describe(ctx)
+	source, err := j.kafka.Describe(ctx)
 	if err != nil {
 		return err
 	}
-	names := slices.Sorted(maps.Keys(here.Topics))
+	names := slices.Sorted(maps.Keys(source.Topics))
 	for i, pattern := range j.opts.Only {
 		if len(j.begun) == 0 && !slices.ContainsFunc(names, func(name string) bool { return matchesAny(j.opts.Only[i:i+1], name) }) {
 			return fmt.Errorf("%w %q", ErrNoSuch, pattern)
@@ -172,20 +172,20 @@ func (j *Job) readTopics(ctx context.Context, s *survey) error {
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !j.selects(name) })
 	configs, sourceErr := j.kafka.Configs(ctx, names)
-	there, configsThere, targetErr := j.readTarget(ctx)
+	target, targetConfigs, targetErr := j.readTarget(ctx)
 	if err := cmp.Or(sourceErr, targetErr); err != nil {
 		return err
 	}
-	s.cluster, s.marks = here.ID, marksOf(configsThere, here.ID+"/")
+	s.cluster, s.marks = source.ID, marksOf(targetConfigs, source.ID+"/")
 	for _, name := range names {
-		t := &topic{Topic: here.Topics[name], name: name, configsThere: configsThere[name]}
-		t.source, t.partitionsThere = here.ID+"/"+base64.RawURLEncoding.EncodeToString(t.ID[:]), len(there.Topics[name].Leaders)
-		t.mark, _ = kafkaimport.ParseMark(t.configsThere[kafkaimport.Config].Value)
-		t.idThere = there.Topics[name].ID
-		if j.begun[t.idThere] && !t.begun() { // another run has ended its move
+		t := &topic{Topic: source.Topics[name], name: name, targetConfigs: targetConfigs[name]}
+		t.source, t.targetPartitions = source.ID+"/"+base64.RawURLEncoding.EncodeToString(t.ID[:]), len(target.Topics[name].Leaders)
+		t.mark, _ = kafkaimport.ParseMark(t.targetConfigs[kafkaimport.Config].Value)
+		t.targetID = target.Topics[name].ID
+		if j.begun[t.targetID] && !t.begun() { // another run has ended its move
 			continue
 		}
-		j.begun[t.idThere] = t.begun()
+		j.begun[t.targetID] = t.begun()
 		t.chooseConfigs(configs[name], j.defaults, &s.findings)
 		for i := range t.Leaders {
 			t.partitions = append(t.partitions, &partition{Partition: kafkaclient.Partition{Topic: name, Index: int32(i)}, topic: t})
@@ -196,12 +196,12 @@ func (j *Job) readTopics(ctx context.Context, s *survey) error {
 }
 
 func (j *Job) readTarget(ctx context.Context) (kafkaclient.Cluster, map[string]kafkaclient.Settings, error) {
-	there, err := j.geminga.Describe(ctx)
+	target, err := j.geminga.Describe(ctx)
 	if err != nil {
-		return there, nil, err
+		return target, nil, err
 	}
-	configs, err := j.geminga.Configs(ctx, slices.Collect(maps.Keys(there.Topics)))
-	return there, configs, err
+	configs, err := j.geminga.Configs(ctx, slices.Collect(maps.Keys(target.Topics)))
+	return target, configs, err
 }
 
 func marksOf(configs map[string]kafkaclient.Settings, sourcePrefix string) map[string]kafkaimport.Mark {
@@ -231,9 +231,9 @@ func (j *Job) readOffsets(ctx context.Context, s *survey) (err error) {
 		}
 	}
 	all := s.partitions()
-	there := slices.DeleteFunc(s.partitions(), func(p *partition) bool { return int(p.Index) >= p.topic.partitionsThere })
+	target := slices.DeleteFunc(s.partitions(), func(p *partition) bool { return int(p.Index) >= p.topic.targetPartitions })
 	read(j.kafka, kafkaclient.Start, all, func(p *partition) *int64 { return &p.start })
-	read(j.geminga, kafkaclient.End, there, func(p *partition) *int64 { return &p.copied })
+	read(j.geminga, kafkaclient.End, target, func(p *partition) *int64 { return &p.copied })
 	read(j.kafka, kafkaclient.Stable, all, func(p *partition) *int64 { return &p.stable })
 	read(j.kafka, kafkaclient.End, all, func(p *partition) *int64 { return &p.end })
 	s.at = time.Now()

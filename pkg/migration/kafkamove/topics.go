@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"geminga/pkg/messaging/kafkaimport"
-	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkaclient"
 )
 
 // keepingConfigNames decide what a topic keeps. Kafka calls their values defaults even if an older name, such as
@@ -39,10 +39,10 @@ func staysBehind(name string) bool {
 }
 
 // chooseConfigs takes those that the topic sets, and those that it inherits where Geminga's default differs.
-func (t *topic) chooseConfigs(here kafkaclient.Settings, defaults map[string]string, findings *migration.Findings) {
-	t.configs, t.compacted = map[string]string{}, strings.Contains(here["cleanup.policy"].Value, "compact")
-	for _, name := range slices.Sorted(maps.Keys(here)) {
-		c := here[name]
+func (t *topic) chooseConfigs(source kafkaclient.Settings, defaults map[string]string, findings *migration.Findings) {
+	t.configs, t.compacted = map[string]string{}, strings.Contains(source["cleanup.policy"].Value, "compact")
+	for _, name := range slices.Sorted(maps.Keys(source)) {
+		c := source[name]
 		byDefault, known := defaults[name]
 		movable := (known || slices.Contains(retiredConfigNames, name)) && !staysBehind(name)
 		inherited := c.Value != byDefault && (!c.Default || slices.Contains(keepingConfigNames, name))
@@ -69,7 +69,7 @@ func (t *topic) asNew() kafkaclient.NewTopic {
 
 func (s *survey) absent() (all []kafkaclient.NewTopic) {
 	for _, t := range s.topics {
-		if t.partitionsThere == 0 && !t.blocked {
+		if t.targetPartitions == 0 && !t.blocked {
 			all = append(all, t.asNew())
 		}
 	}
@@ -107,7 +107,7 @@ func (t *topic) blocker() string {
 	case t.begun() && t.mark.Source != t.source:
 		return "Geminga has the copy of another topic of this name, or of an earlier one." + copyAgain
 	case t.mark.Switched:
-	case t.partitionsThere > len(t.partitions):
+	case t.targetPartitions > len(t.partitions):
 		return "Geminga's topic has more partitions than Kafka's." + copyAgain
 	case slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.copied > p.end }):
 		return "Kafka has lost records that were copied, as after an unclean election."
@@ -145,13 +145,13 @@ func (j *Job) create(ctx context.Context, s *survey, validateOnly bool) error {
 	for _, n := range absent {
 		switch t, err := s.byName[n.Name], made[n.Name].Err; {
 		case errors.Is(err, kerr.TopicAlreadyExists): // the next survey finds it
-		case passes(err):
+		case retryable(err):
 			return err
 		case err != nil:
 			t.blocked = true
 			s.findings.Add(migration.Blocker, "Geminga refuses the topic. --exclude leaves it out.", err.Error())
 		case !validateOnly:
-			t.mark, t.partitionsThere = kafkaimport.Mark{Source: t.source}, n.Partitions
+			t.mark, t.targetPartitions = kafkaimport.Mark{Source: t.source}, n.Partitions
 		}
 	}
 	return nil
@@ -160,10 +160,10 @@ func (j *Job) create(ctx context.Context, s *survey, validateOnly bool) error {
 // copyTopics also takes over the empty topics that a tool or an early client has made on Geminga.
 func (j *Job) copyTopics(ctx context.Context, s *survey) error {
 	for _, t := range s.topics {
-		if t.configsThere == nil || t.blocked || t.mark.Switched {
+		if t.targetConfigs == nil || t.blocked || t.mark.Switched {
 			continue
 		}
-		if err := j.update(ctx, t); passes(err) {
+		if err := j.update(ctx, t); retryable(err) {
 			return err
 		} else if err != nil {
 			t.blocked = true
@@ -175,13 +175,13 @@ func (j *Job) copyTopics(ctx context.Context, s *survey) error {
 
 func (j *Job) update(ctx context.Context, t *topic) error {
 	changes, mark := map[string]*string{}, kafkaimport.Mark{Source: t.source}
-	for name, c := range t.configsThere {
+	for name, c := range t.targetConfigs {
 		if _, wanted := t.configs[name]; c.Own && !wanted && !staysBehind(name) && c.Value != j.defaults[name] {
 			changes[name] = nil
 		}
 	}
 	for name, value := range t.configs {
-		if t.configsThere[name].Value != value {
+		if t.targetConfigs[name].Value != value {
 			changes[name] = &value
 		}
 	}
@@ -193,11 +193,11 @@ func (j *Job) update(ctx context.Context, t *topic) error {
 			return err
 		}
 	}
-	if t.partitionsThere < len(t.partitions) {
+	if t.targetPartitions < len(t.partitions) {
 		if err := j.geminga.Grow(ctx, t.name, len(t.partitions)); err != nil {
 			return err
 		}
 	}
-	t.mark, t.partitionsThere = mark, len(t.partitions)
+	t.mark, t.targetPartitions = mark, len(t.partitions)
 	return nil
 }

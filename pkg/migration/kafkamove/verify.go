@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"geminga/pkg/messaging/kafkaimport"
-	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration"
+	"geminga/pkg/migration/kafkaclient"
 )
 
 // Report is the result of Verify.
@@ -52,7 +52,7 @@ func (j *Job) compareAll(ctx context.Context, parts []*partition) ([]outcome, er
 	for _, p := range parts {
 		all += p.stable - p.start
 	}
-	results, progress := make([]outcome, len(parts)), j.begin("Comparing", 0, all)
+	results, progress := make([]outcome, len(parts)), j.activity.Begin("Comparing", all)
 	streams, ctx := errgroup.WithContext(ctx)
 	var taken atomic.Int64
 	for range j.opts.Streams {
@@ -65,7 +65,7 @@ func (j *Job) compareAll(ctx context.Context, parts []*partition) ([]outcome, er
 			for i := taken.Add(1) - 1; i < int64(len(parts)) && err == nil; i = taken.Add(1) - 1 {
 				p := parts[i]
 				results[i], err = j.comparePartition(ctx, c, p)
-				progress.done.Add(p.stable - p.start)
+				progress.Add(p.stable - p.start)
 			}
 			return err
 		})
@@ -78,21 +78,21 @@ func (j *Job) comparePartition(ctx context.Context, c clients, p *partition) (ou
 	if !p.topic.mark.Switched {
 		until = min(until, p.copied)
 	}
-	here := &fetcher{opts: &j.opts, client: c.kafka, at: p.at(p.start), until: until, compacted: p.topic.compacted}
-	there := &fetcher{opts: &j.opts, client: c.geminga, at: p.at(p.start), until: min(until, p.copied)}
-	there.at.TopicID = p.topic.idThere
+	source := &fetcher{opts: &j.opts, client: c.kafka, at: p.at(p.start), until: until, compacted: p.topic.compacted}
+	target := &fetcher{opts: &j.opts, client: c.geminga, at: p.at(p.start), until: min(until, p.copied)}
+	target.at.TopicID = p.topic.targetID
 	both := newComparison(p.topic.compacted)
-	if err := both.run(here.records(ctx), there.records(ctx)); err != nil || len(both.outdated) == 0 {
+	if err := both.run(source.records(ctx), target.records(ctx)); err != nil || len(both.outdated) == 0 {
 		return both.outcome, err
 	}
 	// Kafka may have compacted records away for the sake of some that have not been copied yet.
-	err := j.opts.persist(ctx, func() error {
+	err := j.opts.retry(ctx, func() error {
 		ends, err := c.kafka.Offsets(ctx, kafkaclient.Stable, p.Partition)
-		here.at.Offset, here.until = until, ends[0]
+		source.at.Offset, source.until = until, ends[0]
 		return err
 	})
 	if err == nil {
-		err = both.end(here.records(ctx))
+		err = both.end(source.records(ctx))
 	}
 	return both.outcome, err
 }
@@ -110,7 +110,7 @@ func (f *fetcher) records(ctx context.Context) *records {
 	r := &records{from: f.at.Offset, until: f.until}
 	r.fetch = func() (batches []kafkaimport.Batch, err error) {
 		for len(batches) == 0 && err == nil && f.at.Offset < f.until {
-			err = f.opts.persist(ctx, func() error {
+			err = f.opts.retry(ctx, func() error {
 				got := fetchAlone(ctx, f.client, f.at, f.compacted)
 				batches = got.Batches
 				return f.advance(ctx, got, r)

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/migration/verification"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/migration/verification"
 )
 
 // The checkpoints of a comparison are messages of a topic beside the journal, which has no room for one of each partition. The
@@ -93,21 +93,21 @@ func (c *checkpoints) takeUnsaved() (messages [][]byte) {
 	return messages
 }
 
-func (j *Job) checkpointTopic() adminclient.Topic {
-	name, _ := naming.ParseTopicName(JournalNamespace + "/verify-" + j.pulsar.name) // a cluster's name is valid there
+func (vf *verifier) checkpointTopic() adminclient.Topic {
+	name, _ := naming.ParseTopicName(JournalNamespace + "/verify-" + vf.pulsar.name) // a cluster's name is valid there
 	return adminclient.Topic{Name: name}
 }
 
 // withStoredCheckpoints runs a comparison. Checkpoints that cannot be read or stored cost only time, so that is no error.
-func (j *Job) withStoredCheckpoints(ctx context.Context, compare func() error) error {
-	store := &checkpointStore{job: j}
+func (vf *verifier) withStoredCheckpoints(ctx context.Context, compare func() error) error {
+	store := &checkpointStore{verifier: vf}
 	store.load(ctx)
 	compared := make(chan struct{})
 	var saving sync.WaitGroup
 	saving.Go(func() {
 		for {
 			select {
-			case <-time.After(max(j.opts.Pause, time.Second)):
+			case <-time.After(max(vf.opts.Pause, time.Second)):
 				store.save(ctx)
 			case <-compared:
 				return
@@ -128,27 +128,27 @@ func (j *Job) withStoredCheckpoints(ctx context.Context, compare func() error) e
 	if err != nil || !store.exists {
 		return err
 	}
-	return j.deleteCheckpoints(ctx)
+	return vf.deleteCheckpoints(ctx)
 }
 
-func (j *Job) deleteCheckpoints(ctx context.Context) error {
-	t := j.checkpointTopic()
-	return j.geminga.failed(t.Name, unless(http.StatusNotFound, j.geminga.DeleteTopic(ctx, t, true)))
+func (vf *verifier) deleteCheckpoints(ctx context.Context) error {
+	t := vf.checkpointTopic()
+	return vf.geminga.failed(t.Name, unless(http.StatusNotFound, vf.geminga.DeleteTopic(ctx, t, true)))
 }
 
 // checkpointStore is the topic during one comparison.
 type checkpointStore struct {
-	job      *Job
+	verifier *verifier
 	exists   bool
 	producer *client.Producer
 }
 
 func (s *checkpointStore) load(ctx context.Context) {
-	j, name := s.job, s.job.checkpointTopic().Name
-	stats, err := j.geminga.InternalStats(ctx, name)
+	geminga, name := s.verifier.geminga, s.verifier.checkpointTopic().Name
+	stats, err := geminga.InternalStats(ctx, name)
 	s.exists = !adminclient.IsNotFound(err)
-	_ = j.read(ctx, j.geminga, reading{name: name, entries: stats.Entries, visit: func(e *client.Entry) (bool, error) {
-		j.checkpoints.load(e.Section.Body)
+	_ = geminga.read(ctx, reading{name: name, entries: stats.Entries, visit: func(e *client.Entry) (bool, error) {
+		s.verifier.checkpoints.load(e.Section.Body)
 		return true, nil
 	}})
 }
@@ -157,7 +157,7 @@ func (s *checkpointStore) save(ctx context.Context) {
 	if ctx.Err() != nil || s.producer == nil && s.open(ctx) != nil {
 		return
 	}
-	for _, message := range s.job.checkpoints.takeUnsaved() {
+	for _, message := range s.verifier.checkpoints.takeUnsaved() {
 		_ = s.producer.SendAsync(ctx, &client.Outgoing{Payload: message}, func(client.MessageID, error) {})
 	}
 	_ = s.producer.Flush(ctx)
@@ -165,7 +165,7 @@ func (s *checkpointStore) save(ctx context.Context) {
 
 // open gives the topic a subscription, which keeps its messages.
 func (s *checkpointStore) open(ctx context.Context) error {
-	geminga, t := s.job.geminga, s.job.checkpointTopic()
+	geminga, t := s.verifier.geminga, s.verifier.checkpointTopic()
 	s.exists = true
 	if err := unless(http.StatusConflict, geminga.CreateTopic(ctx, t)); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"geminga/pkg/migration"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
@@ -37,7 +38,7 @@ func TestWhatAPlanFinds(t *testing.T) {
 	} {
 		p := arrivedPartition()
 		change(p)
-		c := checker{names: testNames, found: &Findings{}}
+		c := checker{names: testNames, found: &migration.Findings{}}
 		c.checkConflicts(p.topic.namespace)
 		c.checkNamespace(p.topic.namespace, nil)
 		wantFinding(t, want, *c.found, want)
@@ -48,7 +49,7 @@ func TestACompactionThatWouldKeepLessIsABlocker(t *testing.T) {
 	p := arrivedPartition()
 	p.from.internal.Compacted.Entries = 1
 	for want, onGeminga := range map[string]bool{"": true, "blocker: Pulsar's compaction keeps messages without a key": false} {
-		c := checker{testNames, settings{keepsKeyless: true}, settings{keepsKeyless: onGeminga}, &Findings{}}
+		c := checker{testNames, settings{keepsKeyless: true}, settings{keepsKeyless: onGeminga}, &migration.Findings{}}
 		c.checkConflicts(p.topic.namespace)
 		wantFinding(t, want, *c.found, want)
 	}
@@ -62,7 +63,7 @@ func TestSizesThatDifferAreNamed(t *testing.T) {
 		larger + "Geminga's maxMessageSize is": {10 << 20, 5 << 20},
 		"note: Geminga takes larger":           {1 << 20, 5 << 20},
 	} {
-		c := checker{testNames, settings{"maxMessageSize": sizes[0]}, settings{"maxMessageSize": sizes[1]}, &Findings{}}
+		c := checker{testNames, settings{"maxMessageSize": sizes[0]}, settings{"maxMessageSize": sizes[1]}, &migration.Findings{}}
 		c.checkSettings()
 		wantFinding(t, fmt.Sprint(sizes), *c.found, want)
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/remote/adminclient"
@@ -33,13 +34,15 @@ type cluster struct {
 	name     string
 	settings settings
 	connect  Connect
+	// readTimeout is how long a reader waits for an entry that it knows to exist.
+	readTimeout time.Duration
 
 	mu     sync.Mutex
 	binary *client.Client // nil: not connected yet
 }
 
-func openCluster(ctx context.Context, s side, admin *adminclient.Client, connect Connect) (*cluster, error) {
-	c := &cluster{Client: admin, side: s, connect: connect}
+func openCluster(ctx context.Context, s side, admin *adminclient.Client, connect Connect, readTimeout time.Duration) (*cluster, error) {
+	c := &cluster{Client: admin, side: s, connect: connect, readTimeout: readTimeout}
 	if err := c.readSettings(ctx); err != nil {
 		return nil, err
 	}

@@ -7,52 +7,65 @@ import (
 	"net/http"
 	"slices"
 
+	"geminga/pkg/migration"
 	"geminga/pkg/remote/adminclient"
 )
 
-// Copy brings everything but the messages over, and switches replication on. It adds and changes, and deletes nothing.
-// If the plan has a blocker it changes nothing, and returns ErrBlocked.
-func (j *Job) Copy(ctx context.Context) (Plan, error) {
-	s, plan, err := j.plan(ctx)
+// copier copies tenants, namespaces, topics, schemas and subscriptions, and has the clusters linked.
+type copier struct {
+	*env
+	keys     *keyCopier
+	linker   *linker
+	monitor  *monitor
+	planner  *planner
+	policies *policyEditor
+	surveyor *surveyor
+
+	copied map[string]int // the number of partitions of each topic that this run has copied
+}
+
+// copy implements Job.Copy.
+func (cp *copier) copy(ctx context.Context) (Plan, error) {
+	s, plan, err := cp.planner.plan(ctx)
 	if err != nil {
 		return plan, err
 	}
-	if blockers := plan.Findings.Of(Blocker); len(blockers) > 0 {
-		return plan, fmt.Errorf("%w: %s", ErrBlocked, blockers)
+	if blockers := plan.Findings.Of(migration.Blocker); len(blockers) > 0 {
+		return plan, fmt.Errorf("%w: %s", migration.ErrBlocked, blockers)
 	}
-	return plan, j.begin(ctx, s.namespaces)
+	return plan, cp.begin(ctx, s.namespaces)
 }
 
 // begin links namespaces whose details have been read.
-func (j *Job) begin(ctx context.Context, namespaces []*namespace) error {
+func (cp *copier) begin(ctx context.Context, namespaces []*namespace) error {
 	if len(namespaces) == 0 {
 		return nil
 	}
-	if err := j.journal.create(ctx); err != nil {
+	if err := cp.journal.create(ctx); err != nil {
 		return err
 	}
 	for _, ns := range namespaces {
 		if ns.state != linked {
-			if err := j.journal.setState(ctx, ns.String(), copying); err != nil {
+			if err := cp.journal.setState(ctx, ns.String(), copying); err != nil {
 				return err
 			}
 		}
 	}
 	err := inTurn([]func() error{
-		func() error { return j.startAtEarliest(ctx) },
-		func() error { return j.register(ctx, j.geminga) },
-		func() error { return j.register(ctx, j.pulsar) },
-		func() error { return j.copyAll(ctx, namespaces) },
-		func() error { return j.Pause(ctx) }, // every broker must know the setting and the policies before a replicator starts
+		func() error { return cp.linker.startAtEarliest(ctx) },
+		func() error { return cp.linker.register(ctx, cp.geminga) },
+		func() error { return cp.linker.register(ctx, cp.pulsar) },
+		func() error { return cp.copyAll(ctx, namespaces) },
+		func() error { return cp.pause(ctx) }, // every broker must know the setting and the policies before a replicator starts
 	})
 	if err != nil {
 		return err
 	}
 	for _, ns := range namespaces {
-		if err := j.linkWithKeys(ctx, ns); err != nil {
+		if err := cp.keys.linkWithKeys(ctx, ns); err != nil {
 			return err
 		}
-		if err := j.journal.setState(ctx, ns.String(), linked); err != nil {
+		if err := cp.journal.setState(ctx, ns.String(), linked); err != nil {
 			return err
 		}
 		ns.state = linked
@@ -60,170 +73,168 @@ func (j *Job) begin(ctx context.Context, namespaces []*namespace) error {
 	return nil
 }
 
-func (j *Job) copyAll(ctx context.Context, namespaces []*namespace) error {
+func (cp *copier) copyAll(ctx context.Context, namespaces []*namespace) error {
 	for i, ns := range namespaces {
 		if i == 0 || namespaces[i-1].name.Tenant != ns.name.Tenant {
-			if err := j.copyTenant(ctx, ns.name.Tenant); err != nil {
+			if err := cp.copyTenant(ctx, ns.name.Tenant); err != nil {
 				return err
 			}
 		}
 	}
-	if err := each(ctx, j, "Copying namespaces", namespaces, j.copyNamespace); err != nil {
+	if err := each(ctx, cp.activity, "Copying namespaces", namespaces, cp.copyNamespace); err != nil {
 		return err
 	}
-	if err := j.copyTopics(ctx, topicsOf(namespaces...)); err != nil {
+	if err := cp.copyTopics(ctx, topicsOf(namespaces...)); err != nil {
 		return err
 	}
-	return each(ctx, j, "Copying subscriptions", partitionsOf(namespaces...), j.copySubscriptions)
+	return each(ctx, cp.activity, "Copying subscriptions", partitionsOf(namespaces...), cp.copySubscriptions)
 }
 
-func (j *Job) copyTenant(ctx context.Context, name string) error {
-	from, err := j.pulsar.Tenant(ctx, name)
+func (cp *copier) copyTenant(ctx context.Context, name string) error {
+	from, err := cp.pulsar.Tenant(ctx, name)
 	if err != nil {
-		return j.pulsar.failed("tenant "+name, err)
+		return cp.pulsar.failed("tenant "+name, err)
 	}
-	to, err := j.geminga.Tenant(ctx, name)
+	to, err := cp.geminga.Tenant(ctx, name)
 	to.AdminRoles = slices.Concat([]string{}, to.AdminRoles, from.AdminRoles)
 	slices.Sort(to.AdminRoles)
 	to.AdminRoles = slices.Compact(to.AdminRoles)
-	if !slices.Contains(to.AllowedClusters, j.geminga.name) { // a Geminga that has been renamed has its old name there
-		to.AllowedClusters = append(to.AllowedClusters, j.geminga.name)
+	if !slices.Contains(to.AllowedClusters, cp.geminga.name) { // a Geminga that has been renamed has its old name there
+		to.AllowedClusters = append(to.AllowedClusters, cp.geminga.name)
 	}
 	if adminclient.IsNotFound(err) {
-		err = unless(http.StatusConflict, j.geminga.CreateTenant(ctx, name, to))
+		err = unless(http.StatusConflict, cp.geminga.CreateTenant(ctx, name, to))
 	} else if err == nil {
-		err = j.geminga.UpdateTenant(ctx, name, to)
+		err = cp.geminga.UpdateTenant(ctx, name, to)
 	}
-	return j.geminga.failed("tenant "+name, err)
+	return cp.geminga.failed("tenant "+name, err)
 }
 
-func (j *Job) copyNamespace(ctx context.Context, ns *namespace) error {
-	if err := unless(http.StatusConflict, j.geminga.CreateNamespace(ctx, ns.name, ns.Bundles.NumBundles)); err != nil {
-		return j.geminga.failed(ns, err)
+func (cp *copier) copyNamespace(ctx context.Context, ns *namespace) error {
+	if err := unless(http.StatusConflict, cp.geminga.CreateNamespace(ctx, ns.name, ns.Bundles.NumBundles)); err != nil {
+		return cp.geminga.failed(ns, err)
 	}
-	values := j.values(ns)
-	if err := j.holdNamespace(ctx, ns, values); err != nil {
+	values := cp.values(ns)
+	if err := cp.policies.holdNamespace(ctx, ns, values); err != nil {
 		return err
 	}
-	if err := j.geminga.addProperties(ctx, ns.scope(), ns.Properties); err != nil {
+	if err := cp.geminga.addProperties(ctx, ns.scope(), ns.Properties); err != nil {
 		return err
 	}
 	for subscription, roles := range ns.Auth.Subscriptions {
-		if err := j.geminga.SetSubscriptionRoles(ctx, ns.name, subscription, roles); err != nil {
-			return j.geminga.failed(ns, err)
+		if err := cp.geminga.SetSubscriptionRoles(ctx, ns.name, subscription, roles); err != nil {
+			return cp.geminga.failed(ns, err)
 		}
 	}
-	if err := j.grant(ctx, ns.scope(), ns.Auth.Roles); err != nil {
+	if err := cp.grant(ctx, ns.scope(), ns.Auth.Roles); err != nil {
 		return err
 	}
-	return j.lift(ctx, ns, values)
+	return cp.policies.lift(ctx, ns, values)
 }
 
-func (j *Job) grant(ctx context.Context, scope adminclient.Scope, roles map[string][]string) error {
+func (cp *copier) grant(ctx context.Context, scope adminclient.Scope, roles map[string][]string) error {
 	for _, role := range slices.Sorted(maps.Keys(roles)) {
-		if err := j.geminga.Grant(ctx, scope, role, roles[role]); err != nil {
-			return j.geminga.failed(scope, err)
+		if err := cp.geminga.Grant(ctx, scope, role, roles[role]); err != nil {
+			return cp.geminga.failed(scope, err)
 		}
 	}
 	return nil
 }
 
-func (j *Job) copyTopics(ctx context.Context, topics []*topic) error {
-	if err := each(ctx, j, "Copying topics", those(topics, (*topic).stored), j.copyTopic); err != nil {
+func (cp *copier) copyTopics(ctx context.Context, topics []*topic) error {
+	if err := each(ctx, cp.activity, "Copying topics", those(topics, (*topic).stored), cp.copyTopic); err != nil {
 		return err
 	}
 	for _, t := range topics {
-		j.copied[t.String()] = t.Partitions
+		cp.copied[t.String()] = t.Partitions
 	}
 	return nil
 }
 
-func (j *Job) copyTopic(ctx context.Context, t *topic) error {
+func (cp *copier) copyTopic(ctx context.Context, t *topic) error {
 	if t.inGeminga != absent && t.namespace.state != linked {
-		if err := j.holdTopic(ctx, t); err != nil {
+		if err := cp.policies.holdTopic(ctx, t); err != nil {
 			return err
 		}
 	}
 	return inTurn([]func() error{
-		func() error { return j.createTopic(ctx, t) },
-		func() error { return j.copySchemas(ctx, t) },
-		func() error { return j.geminga.addProperties(ctx, t.scope(), t.properties) },
-		func() error { return j.grant(ctx, t.scope(), t.roles) },
-		func() error { return j.setTopicPolicies(ctx, t, false) },
-		func() error { return j.lift(ctx, t.namespace, t.values) },
+		func() error { return cp.createTopic(ctx, t) },
+		func() error { return cp.copySchemas(ctx, t) },
+		func() error { return cp.geminga.addProperties(ctx, t.scope(), t.properties) },
+		func() error { return cp.grant(ctx, t.scope(), t.roles) },
+		func() error { return cp.policies.setTopicPolicies(ctx, t, false) },
+		func() error { return cp.policies.lift(ctx, t.namespace, t.values) },
 	})
 }
 
 // createTopic may come after Pulsar's replicator, which also creates topics.
-func (j *Job) createTopic(ctx context.Context, t *topic) (err error) {
+func (cp *copier) createTopic(ctx context.Context, t *topic) (err error) {
 	switch {
 	case t.inGeminga == absent:
-		err = j.geminga.CreateLocalTopic(ctx, t.Topic)
+		err = cp.geminga.CreateLocalTopic(ctx, t.Topic)
 	case t.inGeminga < t.Partitions:
-		err = j.geminga.GrowLocalTopic(ctx, t.Topic)
+		err = cp.geminga.GrowLocalTopic(ctx, t.Topic)
 	default:
 		return nil
 	}
 	if err != nil {
-		if now, _ := j.geminga.partitions(ctx, t.Name); now != t.Partitions || adminclient.StatusOf(err) == 0 {
-			return j.geminga.failed(t.Name, err)
+		if now, _ := cp.geminga.partitions(ctx, t.Name); now != t.Partitions || adminclient.StatusOf(err) == 0 {
+			return cp.geminga.failed(t.Name, err)
 		}
 	}
 	t.inGeminga = t.Partitions
 	return nil
 }
 
-// Update follows a Copy. It copies the namespaces, topics and subscriptions that have appeared since, brings the positions of the
-// subscriptions up to date, and returns the status from just before that, for which it reads no logs.
-// It is ErrNoMove once the move has ended.
-func (j *Job) Update(ctx context.Context) (Status, error) {
-	s, err := j.survey(ctx, inState(func(s state) bool { return s == notCopied || s == linked }))
+// updateAll implements Job.Update.
+func (cp *copier) updateAll(ctx context.Context) (Status, error) {
+	s, err := cp.surveyor.survey(ctx, inState(func(s state) bool { return s == notCopied || s == linked }))
 	if err != nil {
 		return Status{}, err
 	}
 	if !slices.ContainsFunc(s.namespaces, func(ns *namespace) bool { return ns.state == linked }) {
-		return Status{}, ErrNoMove
+		return Status{}, migration.ErrNoMove
 	}
-	if err := j.lookAgain(ctx, s); err != nil {
+	if err := cp.monitor.lookAgain(ctx, s); err != nil {
 		return Status{}, err
 	}
-	status := j.status(s)
+	status := cp.status(s)
 	for _, ns := range s.namespaces {
-		if err := j.update(ctx, ns); err != nil {
+		if err := cp.update(ctx, ns); err != nil {
 			return status, err
 		}
 	}
 	return status, nil
 }
 
-func (j *Job) update(ctx context.Context, ns *namespace) error {
+func (cp *copier) update(ctx context.Context, ns *namespace) error {
 	added := slices.DeleteFunc(slices.Clone(ns.topics), func(t *topic) bool {
-		partitions, copied := j.copied[t.Name.String()]
+		partitions, copied := cp.copied[t.Name.String()]
 		return copied && partitions == t.Partitions && (t.inGeminga == partitions || !t.stored())
 	})
-	if err := j.readDetails(ctx, added); err != nil {
+	if err := cp.surveyor.readDetails(ctx, added); err != nil {
 		return err
 	}
-	var found Findings
-	j.checker(&found).checkConflicts(ns)
+	var found migration.Findings
+	cp.checker(&found).checkConflicts(ns)
 	if len(found) > 0 {
-		return fmt.Errorf("%w: %s", ErrBlocked, found)
+		return fmt.Errorf("%w: %s", migration.ErrBlocked, found)
 	}
 	if ns.state == notCopied {
-		return j.begin(ctx, []*namespace{ns})
+		return cp.begin(ctx, []*namespace{ns})
 	}
 	if len(added) > 0 {
-		if err := j.journal.load(ctx); err != nil || j.journal.state(ns.String()) != linked { // another run may be finishing it
+		if err := cp.journal.load(ctx); err != nil || cp.journal.state(ns.String()) != linked { // another run may be finishing it
 			return err
 		}
-		if err := j.copyTopics(ctx, added); err != nil {
+		if err := cp.copyTopics(ctx, added); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(added, func(t *topic) bool { return len(t.clusters) > 0 }) {
-			if err := j.linkWithKeys(ctx, ns); err != nil {
+			if err := cp.keys.linkWithKeys(ctx, ns); err != nil {
 				return err
 			}
 		}
 	}
-	return each(ctx, j, "Carrying positions", partitionsOf(ns), j.copySubscriptions)
+	return each(ctx, cp.activity, "Carrying positions", partitionsOf(ns), cp.copySubscriptions)
 }

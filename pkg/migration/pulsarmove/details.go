@@ -9,36 +9,36 @@ import (
 )
 
 // readDetails reads the policies, schemas, properties and permissions of topics.
-func (j *Job) readDetails(ctx context.Context, topics []*topic) error {
+func (sv *surveyor) readDetails(ctx context.Context, topics []*topic) error {
 	holders := map[*namespace]*policyHolders{}
 	for _, t := range topics {
 		if holders[t.namespace] == nil {
-			holders[t.namespace] = j.findPolicyHolders(ctx, t.namespace.name)
+			holders[t.namespace] = sv.events.findPolicyHolders(ctx, t.namespace.name)
 		}
 	}
 	read := func(ctx context.Context, t *topic) error {
-		if err := j.readTopicDetails(ctx, t); err != nil || !holders[t.namespace].include(t.Name) {
+		if err := sv.readTopicDetails(ctx, t); err != nil || !holders[t.namespace].include(t.Name) {
 			return err
 		}
-		return j.readTopicPolicies(ctx, t)
+		return sv.readTopicPolicies(ctx, t)
 	}
-	return eachTopic(ctx, j, "Reading policies and schemas", those(topics, (*topic).stored), read)
+	return eachTopic(ctx, sv.activity, "Reading policies and schemas", those(topics, (*topic).stored), read)
 }
 
-func (j *Job) readTopicDetails(ctx context.Context, t *topic) (err error) {
-	t.schemas, err = j.pulsar.Schemas(ctx, t.Name)
+func (sv *surveyor) readTopicDetails(ctx context.Context, t *topic) (err error) {
+	t.schemas, err = sv.pulsar.Schemas(ctx, t.Name)
 	if unless(http.StatusNotFound, err) != nil {
-		return j.pulsar.failed(t.Name, err)
+		return sv.pulsar.failed(t.Name, err)
 	}
 	if t.Name.IsPersistent() {
-		t.properties, err = j.pulsar.properties(ctx, t.scope())
+		t.properties, err = sv.pulsar.properties(ctx, t.scope())
 		if err != nil {
 			return err
 		}
 	}
-	roles, err := j.pulsar.Permissions(ctx, t.scope())
+	roles, err := sv.pulsar.Permissions(ctx, t.scope())
 	t.roles = t.ownRoles(roles)
-	return j.pulsar.failed(t.Name, unless(http.StatusNotFound, err))
+	return sv.pulsar.failed(t.Name, unless(http.StatusNotFound, err))
 }
 
 // ownRoles leaves out what the namespace grants, which would otherwise outlast a revocation there.
@@ -71,10 +71,10 @@ func (t *topic) possibleValues() (values []value) {
 	return values
 }
 
-func (j *Job) readTopicPolicies(ctx context.Context, t *topic) (err error) {
-	before := j.originalOn(j.pulsar, t.namespace)
+func (sv *surveyor) readTopicPolicies(ctx context.Context, t *topic) (err error) {
+	before := sv.originalOn(sv.pulsar, t.namespace)
 	for _, v := range t.possibleValues() {
-		v.own, err = j.pulsar.readPolicy(ctx, v.policy, v.place())
+		v.own, err = sv.pulsar.readPolicy(ctx, v.policy, v.place())
 		if err != nil {
 			return err
 		}
@@ -87,9 +87,9 @@ func (j *Job) readTopicPolicies(ctx context.Context, t *topic) (err error) {
 		}
 	}
 	list := replicationClustersOf(t.scope())
-	t.clusters, err = j.pulsar.clusterList(ctx, list)
+	t.clusters, err = sv.pulsar.clusterList(ctx, list)
 	if err == nil && len(t.clusters) == 0 {
-		t.clusters, err = j.pulsar.clusterList(ctx, list.global())
+		t.clusters, err = sv.pulsar.clusterList(ctx, list.global())
 	}
 	return unless(http.StatusNotFound, err)
 }

@@ -1,4 +1,4 @@
-// Package migration moves namespaces from a running Pulsar to a Geminga by the admin REST of both. Pulsar's replicators send the
+// Package pulsarmove moves namespaces from a running Pulsar to a Geminga by the admin REST of both. Pulsar's replicators send the
 // messages, except those that only compaction has kept (keys.go, sender.go). docs/operating/migrating-from-pulsar.md is the
 // guide, and pkg/cli/migrate has the commands.
 //
@@ -10,8 +10,11 @@
 //	Finish   verifies, takes the link down, and puts Pulsar's policies in force     finish.go
 //	Cancel   takes the link down, and leaves Pulsar in charge                       cancel.go
 //
+// Job (job.go) hands each command to one of its parts: surveyor, planner, copier, linker, policyEditor, keyCopier, monitor,
+// verifier and finisher. They share an env (env.go).
+//
 // The decisions are functions of what a survey has found, and send no request: model.go, checks.go, progress.go, policies.go,
-// patience.go. Routes and policies are rows and types in routes.go and policytable.go.
+// stall.go. Routes and policies are rows and types in routes.go and policytable.go.
 //
 // What it promises:
 //

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+
+	"geminga/pkg/migration"
 )
 
 // Ending is how a move has ended.
@@ -14,19 +16,30 @@ type Ending struct {
 	Report *Report
 }
 
-// Finish ends the move of namespaces whose clients have all left Pulsar. Unless force is set it compares both sides, and is
-// ErrUnderWay while anything would be left behind.
-func (j *Job) Finish(ctx context.Context, force bool) (e Ending, err error) {
-	s, err := j.survey(ctx, inState(func(s state) bool { return s != finished }))
+// finisher ends a migration, by finishing or by cancelling it.
+type finisher struct {
+	*env
+	copier   *copier
+	keys     *keyCopier
+	linker   *linker
+	monitor  *monitor
+	policies *policyEditor
+	surveyor *surveyor
+	verifier *verifier
+}
+
+// finish implements Job.Finish.
+func (fi *finisher) finish(ctx context.Context, force bool) (e Ending, err error) {
+	s, err := fi.surveyor.survey(ctx, inState(func(s state) bool { return s != finished }))
 	if err != nil {
 		return e, err
 	}
-	if len(j.moves(state.underWay)) == 0 {
-		return e, j.endAgain(ctx, finished)
+	if len(fi.moves(state.underWay)) == 0 {
+		return e, fi.endAgain(ctx, finished)
 	}
 	open := &survey{namespaces: those(s.namespaces, func(ns *namespace) bool { return ns.state != closing })}
 	if !force {
-		if err := j.checkReady(ctx, open); err != nil {
+		if err := fi.checkReady(ctx, open); err != nil {
 			return e, err
 		}
 	}
@@ -34,36 +47,36 @@ func (j *Job) Finish(ctx context.Context, force bool) (e Ending, err error) {
 	all := those(s.namespaces, isUnderWay)
 	open.namespaces = those(open.namespaces, isUnderWay)
 	steps := []func() error{
-		func() error { return j.readDetails(ctx, topicsOf(all...)) },
-		func() error { return j.copyAll(ctx, open.namespaces) },
-		func() error { return j.closeWayBack(ctx, open, force) },
-		func() error { return j.unlinkPulsar(ctx, all) },
-		func() error { return j.checkNothingCame(ctx, all, force) },
-		func() error { return j.compactOnGeminga(ctx, all) },
-		func() error { return j.release(ctx, all) },
+		func() error { return fi.surveyor.readDetails(ctx, topicsOf(all...)) },
+		func() error { return fi.copier.copyAll(ctx, open.namespaces) },
+		func() error { return fi.closeWayBack(ctx, open, force) },
+		func() error { return fi.unlinkPulsar(ctx, all) },
+		func() error { return fi.checkNothingCame(ctx, all, force) },
+		func() error { return fi.keys.compactOnGeminga(ctx, all) },
+		func() error { return fi.release(ctx, all) },
 	}
 	if err := inTurn(steps); err != nil {
 		return e, err
 	}
 	if !force && len(open.namespaces) > 0 {
-		e.Report = new(comparisonOnly(open, j.names()))
+		e.Report = new(comparisonOnly(open, fi.names()))
 	}
-	e.Namespaces, err = j.end(ctx, all, finished)
+	e.Namespaces, err = fi.end(ctx, all, finished)
 	return e, err
 }
 
 // comparisonOnly is reportOf for a survey whose link is down.
 func comparisonOnly(s *survey, names clusterNames) Report {
 	r := reportOf(s, names)
-	r.Findings = r.Findings.Of(Gap)
+	r.Findings = r.Findings.Of(migration.Gap)
 	r.Complete = len(r.Findings) == 0
 	return r
 }
 
 // moves returns the chosen namespaces in some states. The journal also has those that have been deleted on Pulsar.
-func (j *Job) moves(wanted func(state) bool) (names []string) {
-	chosen := func(r record) bool { return wanted(state(r.Value)) && covers(j.opts.Only, r.Owner) }
-	for _, r := range j.journal.list(kindState, chosen) {
+func (fi *finisher) moves(wanted func(state) bool) (names []string) {
+	chosen := func(r record) bool { return wanted(state(r.Value)) && covers(fi.opts.Only, r.Owner) }
+	for _, r := range fi.journal.list(kindState, chosen) {
 		names = append(names, r.Owner)
 	}
 	slices.Sort(names)
@@ -71,40 +84,40 @@ func (j *Job) moves(wanted func(state) bool) (names []string) {
 }
 
 // endAgain does the last step of a move that has ended in a state.
-func (j *Job) endAgain(ctx context.Context, ended state) error {
-	if len(j.moves(func(s state) bool { return s == ended })) == 0 {
-		return ErrNoMove
+func (fi *finisher) endAgain(ctx context.Context, ended state) error {
+	if len(fi.moves(func(s state) bool { return s == ended })) == 0 {
+		return migration.ErrNoMove
 	}
-	return j.undoShared(ctx)
+	return fi.linker.undoShared(ctx)
 }
 
-func (j *Job) checkReady(ctx context.Context, s *survey) error {
-	if err := j.lookAgain(ctx, s); err != nil {
+func (fi *finisher) checkReady(ctx context.Context, s *survey) error {
+	if err := fi.monitor.lookAgain(ctx, s); err != nil {
 		return err
 	}
-	return refusal(obstaclesToFinish(s, j.names(), j.opts.AcceptGaps))
+	return refusal(obstaclesToFinish(s, fi.names(), fi.opts.AcceptGaps))
 }
 
-func refusal(obstacles Findings) error {
+func refusal(obstacles migration.Findings) error {
 	if len(obstacles) == 0 {
 		return nil
 	}
 	return fmt.Errorf("%w: %s", ErrUnderWay, obstacles)
 }
 
-func obstaclesToFinish(s *survey, names clusterNames, acceptGaps bool) Findings {
+func obstaclesToFinish(s *survey, names clusterNames, acceptGaps bool) migration.Findings {
 	status := statusOf(s, names, acceptGaps)
-	found := status.Findings.Of(Gap, Waiting)
+	found := status.Findings.Of(migration.Gap, migration.Waiting)
 	if acceptGaps {
-		found = found.Of(Waiting)
+		found = found.Of(migration.Waiting)
 	}
 	for _, p := range partitionsOf(s.namespaces...) {
 		clients := p.from.clients()
 		if clients.Producers > 0 {
-			found.Add(Waiting, "Producers are connected to Pulsar.", p.topic.String())
+			found.Add(migration.Waiting, "Producers are connected to Pulsar.", p.topic.String())
 		}
 		if clients.Consumers > 0 {
-			found.Add(Waiting, "Consumers are connected to Pulsar.", p.topic.String())
+			found.Add(migration.Waiting, "Consumers are connected to Pulsar.", p.topic.String())
 		}
 	}
 	return found
@@ -112,17 +125,17 @@ func obstaclesToFinish(s *survey, names clusterNames, acceptGaps bool) Findings 
 
 // closeWayBack compares both sides while a refusal still leaves everything as it is. Then it stops the way back, so that nothing
 // writes to Pulsar's topics, and their ends show whether a producer has come after all.
-func (j *Job) closeWayBack(ctx context.Context, s *survey, force bool) error {
+func (fi *finisher) closeWayBack(ctx context.Context, s *survey, force bool) error {
 	parts := partitionsOf(s.namespaces...)
-	unlink := func() error { return j.unlink(ctx, j.geminga, namesOf(s.namespaces)) }
+	unlink := func() error { return fi.linker.unlink(ctx, fi.geminga, namesOf(s.namespaces)) }
 	steps := []func() error{
-		func() error { return j.verify(ctx, comparableIn(s.namespaces)) },
-		func() error { return j.lookAt(ctx, parts) },
-		func() error { return j.checkReady(ctx, s) },
+		func() error { return fi.verifier.verify(ctx, comparableIn(s.namespaces)) },
+		func() error { return fi.surveyor.lookAt(ctx, parts) },
+		func() error { return fi.checkReady(ctx, s) },
 		unlink,
-		func() error { return j.Pause(ctx) },
-		func() error { return j.awaitAll(ctx, parts, hasUnsent) },
-		func() error { return j.verifyRest(ctx, s) },
+		func() error { return fi.pause(ctx) },
+		func() error { return fi.surveyor.awaitAll(ctx, parts, hasUnsent) },
+		func() error { return fi.verifyRest(ctx, s) },
 	}
 	if force {
 		steps = []func() error{unlink}
@@ -132,7 +145,7 @@ func (j *Job) closeWayBack(ctx context.Context, s *survey, force bool) error {
 	}
 	for _, ns := range s.namespaces {
 		r := record{Kind: kindState, Owner: ns.String(), Value: string(closing), Digest: digest(ns)}
-		if err := j.journal.put(ctx, r); err != nil {
+		if err := fi.journal.put(ctx, r); err != nil {
 			return err
 		}
 	}
@@ -147,17 +160,17 @@ func hasUnsent(p *partition) (string, *flow) {
 }
 
 // verifyRest compares the entries that Pulsar has got since the comparison.
-func (j *Job) verifyRest(ctx context.Context, s *survey) error {
+func (fi *finisher) verifyRest(ctx context.Context, s *survey) error {
 	grown := those(comparableIn(s.namespaces), func(p *partition) bool {
 		return p.compared == nil || p.compared.err == nil && p.compared.last.Before(p.from.internal.Last)
 	})
 	if len(grown) == 0 {
 		return nil
 	}
-	if err := j.verify(ctx, grown); err != nil || j.opts.AcceptGaps {
+	if err := fi.verifier.verify(ctx, grown); err != nil || fi.opts.AcceptGaps {
 		return err
 	}
-	return refusal(j.status(s).Findings.Of(Gap, Waiting))
+	return refusal(fi.status(s).Findings.Of(migration.Gap, migration.Waiting))
 }
 
 // digest changes when a topic of Pulsar's gets an entry.
@@ -171,18 +184,18 @@ func digest(ns *namespace) string {
 	return fmt.Sprintf("%.10x", sum.Sum(nil))
 }
 
-func (j *Job) unlink(ctx context.Context, c *cluster, namespaces []string) error {
-	return j.undo(ctx, kindList, func(r record) bool { return r.On == c.side && slices.Contains(namespaces, r.Owner) })
+func (lk *linker) unlink(ctx context.Context, c *cluster, namespaces []string) error {
+	return lk.undo(ctx, kindList, func(r record) bool { return r.On == c.side && slices.Contains(namespaces, r.Owner) })
 }
 
 // unlinkPulsar opens every topic, because only then does Pulsar remove the replicator's cursor, which would keep all later
 // messages.
-func (j *Job) unlinkPulsar(ctx context.Context, namespaces []*namespace) error {
-	if err := j.unlink(ctx, j.pulsar, namesOf(namespaces)); err != nil {
+func (fi *finisher) unlinkPulsar(ctx context.Context, namespaces []*namespace) error {
+	if err := fi.linker.unlink(ctx, fi.pulsar, namesOf(namespaces)); err != nil {
 		return err
 	}
 	parts := partitionsOf(namespaces...)
-	err := j.awaitAll(ctx, parts, func(p *partition) (string, *flow) {
+	err := fi.surveyor.awaitAll(ctx, parts, func(p *partition) (string, *flow) {
 		if p.from.sent != nil {
 			return "Pulsar still has a replicator to Geminga.", nil
 		}
@@ -191,21 +204,21 @@ func (j *Job) unlinkPulsar(ctx context.Context, namespaces []*namespace) error {
 	if err != nil {
 		return err
 	}
-	return j.dropHolds(ctx, parts)
+	return fi.keys.dropHolds(ctx, parts)
 }
 
 // checkNothingCame lists the topics anew, as a late producer may have created one.
-func (j *Job) checkNothingCame(ctx context.Context, namespaces []*namespace, force bool) error {
+func (fi *finisher) checkNothingCame(ctx context.Context, namespaces []*namespace, force bool) error {
 	if force {
 		return nil
 	}
 	names := namesOf(namespaces)
-	now, err := j.survey(ctx, selection{wanted: func(name string, _ state) bool { return slices.Contains(names, name) }})
+	now, err := fi.surveyor.survey(ctx, selection{wanted: func(name string, _ state) bool { return slices.Contains(names, name) }})
 	if err != nil {
 		return err
 	}
 	for _, ns := range now.namespaces {
-		if noted, _ := j.journal.find(record{Kind: kindState, Owner: ns.String()}); digest(ns) != noted.Digest {
+		if noted, _ := fi.journal.find(record{Kind: kindState, Owner: ns.String()}); digest(ns) != noted.Digest {
 			return fmt.Errorf("%w: the topics of %s have changed on Pulsar while the link was taken down. "+
 				"Run copy, which sends what has come, and then finish", ErrUnderWay, ns)
 		}
@@ -214,50 +227,52 @@ func (j *Job) checkNothingCame(ctx context.Context, namespaces []*namespace, for
 }
 
 // release puts the policies in force that have waited. The topics' come first: they may keep what the namespace's would delete.
-func (j *Job) release(ctx context.Context, namespaces []*namespace) error {
+func (fi *finisher) release(ctx context.Context, namespaces []*namespace) error {
 	names := namesOf(namespaces)
 	topics := those(topicsOf(namespaces...), func(t *topic) bool { return t.inGeminga != absent })
 	return inTurn([]func() error{
 		func() error {
-			return j.undo(ctx, kindReader, func(r record) bool { return slices.Contains(names, r.Owner) })
+			return fi.linker.undo(ctx, kindReader, func(r record) bool { return slices.Contains(names, r.Owner) })
 		},
 		func() error {
-			return each(ctx, j, "Setting policies", topics, func(ctx context.Context, t *topic) error {
-				return j.setTopicPolicies(ctx, t, true)
+			return each(ctx, fi.activity, "Setting policies", topics, func(ctx context.Context, t *topic) error {
+				return fi.policies.setTopicPolicies(ctx, t, true)
 			})
 		},
 		func() error {
-			return j.undo(ctx, kindPolicy, func(r record) bool { return r.On == onGeminga && slices.Contains(names, r.Owner) })
+			return fi.linker.undo(ctx, kindPolicy, func(r record) bool { return r.On == onGeminga && slices.Contains(names, r.Owner) })
 		},
-		func() error { return j.Pause(ctx) },
-		func() error { return each(ctx, j, "Setting policies", namespaces, j.releaseNamespace) },
+		func() error { return fi.pause(ctx) },
+		func() error {
+			return each(ctx, fi.activity, "Setting policies", namespaces, fi.policies.releaseNamespace)
+		},
 	})
 }
 
 // end restores Pulsar, and returns the names of the namespaces. Geminga's policies that are still overridden stay so: they keep
 // messages that may be nowhere else.
-func (j *Job) end(ctx context.Context, surveyed []*namespace, ended state) ([]string, error) {
-	if err := j.endMoves(ctx, partitionsOf(surveyed...)); err != nil {
+func (fi *finisher) end(ctx context.Context, surveyed []*namespace, ended state) ([]string, error) {
+	if err := fi.endMoves(ctx, partitionsOf(surveyed...)); err != nil {
 		return nil, err
 	}
-	if err := j.deleteCheckpoints(ctx); err != nil {
+	if err := fi.verifier.deleteCheckpoints(ctx); err != nil {
 		return nil, err
 	}
-	j.step.Store(&step{what: "Restoring Pulsar"})
-	names := j.moves(state.underWay)
+	fi.activity.Begin("Restoring Pulsar", 0)
+	names := fi.moves(state.underWay)
 	for _, name := range names {
 		own := func(r record) bool { return r.Owner == name }
 		err := inTurn([]func() error{
-			func() error { return j.undo(ctx, kindList, own) },
-			func() error { return j.undo(ctx, kindReader, own) },
+			func() error { return fi.linker.undo(ctx, kindList, own) },
+			func() error { return fi.linker.undo(ctx, kindReader, own) },
 			func() error {
-				return j.undo(ctx, kindPolicy, func(r record) bool { return own(r) && r.On == onPulsar })
+				return fi.linker.undo(ctx, kindPolicy, func(r record) bool { return own(r) && r.On == onPulsar })
 			},
-			func() error { return j.journal.setState(ctx, name, ended) },
+			func() error { return fi.journal.setState(ctx, name, ended) },
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
-	return names, j.undoShared(ctx)
+	return names, fi.linker.undoShared(ctx)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/migration"
 )
 
 // FunctionPlan moves a function, a source or a sink. Its definition names code in Pulsar's storage, so it cannot be copied.
@@ -24,10 +25,10 @@ type FunctionPlan struct {
 // FunctionConfig is what matters here of a worker's answer about a function or a connector.
 type FunctionConfig struct{ Runtime, Jar, Archive string }
 
-func (j *Job) findFunctions(ctx context.Context, ns *namespace, plan *Plan) error {
+func (pl *planner) findFunctions(ctx context.Context, ns *namespace, plan *Plan) error {
 	for _, kind := range []string{"function", "source", "sink"} {
 		list := "/admin/v3/" + kind + "s/"
-		names, err := j.pulsar.running(ctx, service(list), ns.name)
+		names, err := pl.pulsar.running(ctx, service(list), ns.name)
 		if err != nil {
 			return err
 		}
@@ -35,12 +36,12 @@ func (j *Job) findFunctions(ctx context.Context, ns *namespace, plan *Plan) erro
 			name = path.Base(name)
 			var config FunctionConfig
 			at := list + url.PathEscape(ns.name.Tenant) + "/" + url.PathEscape(ns.name.Local()) + "/" + url.PathEscape(name)
-			if err := j.pulsar.get(ctx, at, &config); err != nil {
+			if err := pl.pulsar.get(ctx, at, &config); err != nil {
 				return err
 			}
 			f := PlanFunction(kind, ns.name, name, config)
 			plan.Functions = append(plan.Functions, f)
-			plan.Findings.Add(Note, "Functions and connectors are not copied. Move them to a worker of Geminga's with the commands "+
+			plan.Findings.Add(migration.Note, "Functions and connectors are not copied. Move them to a worker of Geminga's with the commands "+
 				"that plan prints.", f.Name)
 		}
 	}

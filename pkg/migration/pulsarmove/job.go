@@ -5,22 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"geminga/pkg/migration"
 	"geminga/pkg/remote/adminclient"
 )
 
-// Why a job does not go on.
+// Errors of a job, besides those of package migration.
 var (
-	ErrBlocked   = errors.New("the move cannot begin")
 	ErrUnderWay  = errors.New("the link is still needed")
-	ErrStalled   = errors.New("the move does not get on")
 	ErrNoSuch    = errors.New("no such tenant or namespace on Pulsar")
-	ErrNoMove    = errors.New("no move is under way")
 	ErrKeys      = errors.New("cannot copy the compacted keys")
 	errOwnAbsent = errors.New("a list of clusters lacks the cluster's own name, so it is left as it is")
 )
@@ -37,157 +31,132 @@ type Options struct {
 	ToGeminga, ToPulsar Link
 	// AcceptGaps lets a move count as safe although Pulsar may hold messages that consumers on Geminga do not get.
 	AcceptGaps bool
-	// Pause is the time that a change takes to reach all brokers, and that between two looks. The default is 2 s.
+	// Pause is the time that a change takes to reach all brokers, and the time between two polls. The default is 2 s.
 	Pause time.Duration
-	// Patience ends a wait in which nothing gets on. The default is 2 min.
+	// Patience is how long a command waits without progress. The default is 2 min.
 	Patience time.Duration
 }
 
 // Job is one run against two clusters. Only Doing may be called while another method runs.
 type Job struct {
-	opts            Options
-	pulsar, geminga *cluster
-	journal         *journal
-	copied          map[string]int // the partitions of each topic that this run has copied
-	hasKeys         sync.Map       // by name, the compacted partitions of which Geminga is known to lack nothing
-	checkpoints     *checkpoints
-	step            atomic.Pointer[step]
-
-	eventsUnreachable bool // so that not every namespace waits for its policy events in vain
+	env      *env
+	planner  *planner
+	copier   *copier
+	monitor  *monitor
+	verifier *verifier
+	finisher *finisher
 }
 
 // Open asks both clusters for their names and settings. The caller closes the job.
-func Open(ctx context.Context, o Options) (j *Job, err error) {
+func Open(ctx context.Context, o Options) (_ *Job, err error) {
 	o.Pause, o.Patience = cmp.Or(o.Pause, 2*time.Second), cmp.Or(o.Patience, 2*time.Minute)
-	j = &Job{opts: o, copied: map[string]int{}, checkpoints: newCheckpoints()}
-	j.pulsar, err = openCluster(ctx, onPulsar, o.Pulsar, o.PulsarBrokers)
+	en := &env{opts: o, activity: new(migration.Activity)}
+	en.pulsar, err = openCluster(ctx, onPulsar, o.Pulsar, o.PulsarBrokers, o.Patience)
 	if err != nil {
 		return nil, err
 	}
-	j.geminga, err = openCluster(ctx, onGeminga, o.Geminga, o.GemingaBrokers)
+	en.geminga, err = openCluster(ctx, onGeminga, o.Geminga, o.GemingaBrokers, o.Patience)
 	if err != nil {
 		return nil, err
 	}
 	// With the two mixed up, Pulsar's policies would be overwritten.
 	if _, err := o.Geminga.Session(ctx); err != nil {
-		return nil, fmt.Errorf("the cluster to move to, %q, does not answer as a Geminga: %w", j.geminga.name, err)
+		return nil, fmt.Errorf("the cluster to move to, %q, does not answer as a Geminga: %w", en.geminga.name, err)
 	}
-	j.journal = &journal{store: j.geminga, source: j.pulsar.name}
-	return j, nil
+	en.journal = &journal{store: en.geminga, source: en.pulsar.name}
+	return newJob(en), nil
+}
+
+func newJob(en *env) *Job {
+	sv := &surveyor{env: en, events: &policyEventReader{env: en}}
+	lk := &linker{env: en}
+	pe := &policyEditor{env: en, linker: lk}
+	kc := &keyCopier{env: en, linker: lk, surveyor: sv}
+	vf := &verifier{env: en, policies: pe, checkpoints: newCheckpoints()}
+	mo := &monitor{env: en, keys: kc, surveyor: sv, verifier: vf}
+	pl := &planner{env: en, linker: lk, surveyor: sv}
+	cp := &copier{env: en, keys: kc, linker: lk, monitor: mo, planner: pl, policies: pe, surveyor: sv, copied: map[string]int{}}
+	fi := &finisher{env: en, copier: cp, keys: kc, linker: lk, monitor: mo, policies: pe, surveyor: sv, verifier: vf}
+	return &Job{env: en, planner: pl, copier: cp, monitor: mo, verifier: vf, finisher: fi}
 }
 
 // Close ends the connections to the brokers.
 func (j *Job) Close() {
-	j.pulsar.close()
-	j.geminga.close()
-}
-
-func (j *Job) names() clusterNames { return clusterNames{j.pulsar.name, j.geminga.name} }
-
-func (j *Job) other(c *cluster) *cluster {
-	if c == j.pulsar {
-		return j.geminga
-	}
-	return j.pulsar
-}
-
-func (j *Job) clusterOn(s side) *cluster {
-	if s == onPulsar {
-		return j.pulsar
-	}
-	return j.geminga
-}
-
-// step is a part of the work whose progress can be shown.
-type step struct {
-	what string
-	done atomic.Int64
-	all  int64
+	j.env.pulsar.close()
+	j.env.geminga.close()
 }
 
 // Doing says what the job is busy with, and how far it has got.
-func (j *Job) Doing() (what string, done, all int64) {
-	s := j.step.Load()
-	if s == nil {
-		return "Asking both clusters", 0, 0
+func (j *Job) Doing() (what string, done, all int64) { return j.env.activity.Doing() }
+
+// Plan says what Copy would do. It changes nothing.
+func (j *Job) Plan(ctx context.Context) (Plan, error) {
+	_, plan, err := j.planner.plan(ctx)
+	return plan, err
+}
+
+// Copy copies everything but the messages, and switches replication on. It adds and changes, and deletes nothing. If the plan has
+// a blocker, it changes nothing and returns migration.ErrBlocked.
+func (j *Job) Copy(ctx context.Context) (Plan, error) { return j.copier.copy(ctx) }
+
+// Update follows a Copy. It copies the namespaces, topics and subscriptions that have appeared since, and brings the positions of
+// the subscriptions up to date. It returns the status from just before that, for which it reads no logs. Once the migration has
+// ended, it returns migration.ErrNoMove.
+func (j *Job) Update(ctx context.Context) (Status, error) { return j.copier.updateAll(ctx) }
+
+// Status changes nothing. If no namespace has been copied, or all are finished, it returns migration.ErrNoMove.
+func (j *Job) Status(ctx context.Context) (Status, error) { return j.monitor.currentStatus(ctx) }
+
+// Verify reads the logs of both sides, and compares them. If it is interrupted, the next run resumes where it has stopped.
+func (j *Job) Verify(ctx context.Context) (Report, error) {
+	s, err := j.monitor.surveyMove(ctx)
+	if err == nil {
+		err = j.verifier.verify(ctx, comparableIn(s.namespaces))
 	}
-	return s.what, min(s.done.Load(), s.all), s.all
-}
-
-const requestsAtOnce = 8
-
-// each is atOnce with its progress shown.
-func each[T any](ctx context.Context, j *Job, what string, items []T, do func(context.Context, T) error) error {
-	s := &step{what: what, all: int64(len(items))}
-	j.step.Store(s)
-	return atOnce(ctx, items, func(ctx context.Context, item T) error {
-		defer s.done.Add(1)
-		return do(ctx, item)
-	})
-}
-
-// atOnce works on several items at a time, and stops at the first error.
-func atOnce[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(requestsAtOnce)
-	for _, item := range items {
-		group.Go(func() error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			return do(ctx, item)
-		})
+	if err != nil {
+		return Report{}, err
 	}
-	return group.Wait()
+	return reportOf(s, j.env.names()), nil
 }
 
-// inTurn stops at the first error.
-func inTurn(steps []func() error) error {
-	for _, step := range steps {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	return nil
+// Finish ends the migration of namespaces whose clients have all left Pulsar. Unless force is set, it compares both sides, and
+// returns ErrUnderWay if anything would be left behind.
+func (j *Job) Finish(ctx context.Context, force bool) (Ending, error) {
+	return j.finisher.finish(ctx, force)
 }
 
-// Pause waits between two looks.
-func (j *Job) Pause(ctx context.Context) error {
-	select {
-	case <-time.After(j.opts.Pause):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+// Cancel ends the migration of namespaces whose clients are all on Pulsar. Unless force is set, it returns ErrUnderWay while
+// Geminga has clients, or messages that Pulsar lacks. Geminga keeps its copy.
+func (j *Job) Cancel(ctx context.Context, force bool) (Ending, error) {
+	return j.finisher.cancel(ctx, force)
 }
 
-// await calls pending until it returns nothing to wait for.
-func (j *Job) await(ctx context.Context, pending func() ([]delay, error)) error {
-	patience := patience{limit: j.opts.Patience}
+// Await calls poll until done is true of its result. It retries a failing poll for Options.Patience, and returns
+// migration.ErrStalled if the copy makes no progress for as long.
+func (j *Job) Await(ctx context.Context, poll func(context.Context) (Status, error), done func(Status) bool) (Status, error) {
+	stalls := newStallDetector(j.env.opts.Patience)
+	retry := migration.Retry{Interval: j.env.opts.Pause, Timeout: j.env.opts.Patience, Retryable: func(err error) bool {
+		return !errors.Is(err, migration.ErrNoMove) && !errors.Is(err, migration.ErrBlocked)
+	}}
 	for {
-		began := time.Now()
-		delays, err := pending()
-		if err != nil || len(delays) == 0 {
+		var status Status
+		var began time.Time
+		err := retry.Do(ctx, func() (err error) {
+			began = time.Now()
+			status, err = poll(ctx)
+			if err != nil {
+				stalls.PollFailed()
+			}
 			return err
+		})
+		if err != nil || done(status) {
+			return status, err
 		}
-		if err := patience.look(began, time.Now(), delays); err != nil {
-			return err
+		if err := stalls.Observe(began, time.Now(), status.delays); err != nil {
+			return status, err
 		}
-		j.step.Store(&step{what: fmt.Sprintf("Waiting: %s (%s)", delays[0].reason, delays[0].subject)})
-		if err := j.Pause(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-// persist repeats a request that is refused with a status, because an earlier change may not have reached the broker yet.
-func (j *Job) persist(ctx context.Context, status int, request func() error) error {
-	for attempt := 1; ; attempt++ {
-		if err := request(); adminclient.StatusOf(err) != status || attempt == 5 {
-			return err
-		}
-		if err := j.Pause(ctx); err != nil {
-			return err
+		if err := j.env.pause(ctx); err != nil {
+			return status, err
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"geminga/pkg/messaging/naming"
@@ -24,6 +25,15 @@ const (
 	keysSent = "keysSent"
 )
 
+// keyCopier copies and checks the keys of compacted topics.
+type keyCopier struct {
+	*env
+	linker   *linker
+	surveyor *surveyor
+
+	hasKeys sync.Map // by name, the compacted partitions of which Geminga is known to lack nothing
+}
+
 // hasCompaction is true from the start of a topic's first compaction on.
 func (v *view) hasCompaction() bool {
 	_, begun := v.internal.Cursors[naming.CompactionSubscription]
@@ -32,23 +42,23 @@ func (v *view) hasCompaction() bool {
 
 // compactOnGeminga must come before the end of unlimited retention. Until then the keys are ordinary messages there, which go as
 // soon as the subscriptions have passed them.
-func (j *Job) compactOnGeminga(ctx context.Context, namespaces []*namespace) error {
+func (kc *keyCopier) compactOnGeminga(ctx context.Context, namespaces []*namespace) error {
 	parts := those(partitionsOf(namespaces...), func(p *partition) bool {
 		return p.from.hasCompaction() && p.to.internal.Entries > 0
 	})
-	return each(ctx, j, "Compacting topics", parts, func(ctx context.Context, p *partition) error {
-		return j.geminga.failed("the compaction of "+p.name.String(), j.compact(ctx, p.name))
+	return each(ctx, kc.activity, "Compacting topics", parts, func(ctx context.Context, p *partition) error {
+		return kc.geminga.failed("the compaction of "+p.name.String(), kc.compact(ctx, p.name))
 	})
 }
 
-func (j *Job) compact(ctx context.Context, name naming.TopicName) error {
+func (kc *keyCopier) compact(ctx context.Context, name naming.TopicName) error {
 	for start := true; ; {
 		if start {
-			if err := unless(http.StatusConflict, j.geminga.Compact(ctx, name)); err != nil {
+			if err := unless(http.StatusConflict, kc.geminga.Compact(ctx, name)); err != nil {
 				return err
 			}
 		}
-		c, err := j.geminga.Compaction(ctx, name)
+		c, err := kc.geminga.Compaction(ctx, name)
 		if err != nil || c.Status == "SUCCESS" {
 			return err
 		}
@@ -56,26 +66,26 @@ func (j *Job) compact(ctx context.Context, name naming.TopicName) error {
 			return errors.New(c.LastError)
 		}
 		start = c.Status != "RUNNING" // the topic has moved
-		if err := j.Pause(ctx); err != nil {
+		if err := kc.pause(ctx); err != nil {
 			return err
 		}
 	}
 }
 
 // linkWithKeys is link for a namespace whose topics and subscriptions are on Geminga.
-func (j *Job) linkWithKeys(ctx context.Context, ns *namespace) error {
+func (kc *keyCopier) linkWithKeys(ctx context.Context, ns *namespace) error {
 	parts := those(partitionsOf(ns), func(p *partition) bool { return p.from.hasCompaction() || p.from.hold != nil })
-	if err := j.lookAt(ctx, parts); err != nil {
+	if err := kc.surveyor.lookAt(ctx, parts); err != nil {
 		return err
 	}
-	if err := each(ctx, j, "Copying compacted keys", parts, j.copyKeys); err != nil {
+	if err := each(ctx, kc.activity, "Copying compacted keys", parts, kc.copyKeys); err != nil {
 		return err
 	}
-	j.step.Store(&step{what: "Linking " + ns.String()})
-	if err := j.link(ctx, ns); err != nil {
+	kc.activity.Begin("Linking "+ns.String(), 0)
+	if err := kc.linker.link(ctx, ns); err != nil {
 		return err
 	}
-	if err := j.awaitAll(ctx, slices.Clone(parts), func(p *partition) (string, *flow) {
+	if err := kc.surveyor.awaitAll(ctx, slices.Clone(parts), func(p *partition) (string, *flow) {
 		if p.from.hold != nil && !p.from.linked {
 			return "Pulsar has no replicator to Geminga.", nil
 		}
@@ -83,31 +93,31 @@ func (j *Job) linkWithKeys(ctx context.Context, ns *namespace) error {
 	}); err != nil {
 		return err
 	}
-	return j.dropHolds(ctx, slices.DeleteFunc(parts, func(p *partition) bool { return p.from.keysPending() }))
+	return kc.dropHolds(ctx, slices.DeleteFunc(parts, func(p *partition) bool { return p.from.keysPending() }))
 }
 
 // keysPending reports that the copy of the keys has begun, and not ended.
 func (v *view) keysPending() bool { return v.hold != nil && v.hold.Properties[keysSent] == "" }
 
-func (j *Job) dropHolds(ctx context.Context, parts []*partition) error {
+func (kc *keyCopier) dropHolds(ctx context.Context, parts []*partition) error {
 	held := slices.DeleteFunc(slices.Clone(parts), func(p *partition) bool { return p.from.hold == nil })
-	return each(ctx, j, "Releasing compacted topics", held, func(ctx context.Context, p *partition) error {
-		return j.pulsar.failed(p.name, unless(http.StatusNotFound, j.pulsar.DeleteSubscription(ctx, p.name, holdName, false)))
+	return each(ctx, kc.activity, "Releasing compacted topics", held, func(ctx context.Context, p *partition) error {
+		return kc.pulsar.failed(p.name, unless(http.StatusNotFound, kc.pulsar.DeleteSubscription(ctx, p.name, holdName, false)))
 	})
 }
 
 // copyKeys leaves a partition alone whose log is being sent already. checkKeys finds what that one lacks.
-func (j *Job) copyKeys(ctx context.Context, p *partition) error {
+func (kc *keyCopier) copyKeys(ctx context.Context, p *partition) error {
 	if p.from.linked || !p.from.exists {
 		return nil
 	}
-	if err := unless(http.StatusConflict, j.pulsar.CreateSubscriptionAtStart(ctx, p.name, holdName, nil)); err != nil {
-		return j.pulsar.failed(p.name, err)
+	if err := unless(http.StatusConflict, kc.pulsar.CreateSubscriptionAtStart(ctx, p.name, holdName, nil)); err != nil {
+		return kc.pulsar.failed(p.name, err)
 	}
-	switch err := j.sendKeys(ctx, p); {
+	switch err := kc.sendKeys(ctx, p); {
 	case err == nil:
-		return j.pulsar.setSubscriptionProperties(ctx, p.name, holdName, map[string]string{keysSent: "true"})
-	case j.opts.AcceptGaps && ctx.Err() == nil:
+		return kc.pulsar.setSubscriptionProperties(ctx, p.name, holdName, map[string]string{keysSent: "true"})
+	case kc.opts.AcceptGaps && ctx.Err() == nil:
 		return nil
 	default:
 		return fmt.Errorf("%w of %s: %w", ErrKeys, p.name, err)
@@ -116,18 +126,18 @@ func (j *Job) copyKeys(ctx context.Context, p *partition) error {
 
 // checkKeys finds the compacted partitions of which Geminga lacks keys. It goes by the messages, so it also judges a topic that
 // was compacted or linked at a moment when no run was looking.
-func (j *Job) checkKeys(ctx context.Context, s *survey) error {
+func (kc *keyCopier) checkKeys(ctx context.Context, s *survey) error {
 	parts := slices.DeleteFunc(partitionsOf(s.namespaces...), func(p *partition) bool {
-		_, known := j.hasKeys.Load(p.name)
+		_, known := kc.hasKeys.Load(p.name)
 		return !p.from.linked || known || !p.from.compacted() && !p.from.keysPending()
 	})
 	var unreachable atomic.Pointer[error] // so that a thousand partitions do not each wait for it
-	return each(ctx, j, "Checking compacted keys", parts, func(ctx context.Context, p *partition) error {
+	return each(ctx, kc.activity, "Checking compacted keys", parts, func(ctx context.Context, p *partition) error {
 		if failed := unreachable.Load(); failed != nil {
 			p.lacksKeys = *failed
 			return nil
 		}
-		p.lacksKeys = j.compareKeys(ctx, p)
+		p.lacksKeys = kc.compareKeys(ctx, p)
 		if isUnreachable(p.lacksKeys) {
 			unreachable.Store(&p.lacksKeys)
 		} else if isRefusedByPolicy(p.lacksKeys) { // Verify gets past that
@@ -141,22 +151,22 @@ var errLacksKeys = errors.New("keys are missing")
 
 // compareKeys relies on the order in which entries arrive: if Geminga has the oldest of the compacted view, it gets all later
 // ones.
-func (j *Job) compareKeys(ctx context.Context, p *partition) error {
+func (kc *keyCopier) compareKeys(ctx context.Context, p *partition) error {
 	if p.from.keysPending() {
 		return errLacksKeys
 	}
-	oldest, exists, err := j.oldestCompacted(ctx, p)
+	oldest, exists, err := kc.oldestCompacted(ctx, p)
 	if err != nil || !exists || !p.from.hasSent(oldest) {
 		return err
 	}
-	first, exists, err := j.firstArrived(ctx, p)
+	first, exists, err := kc.firstArrived(ctx, p)
 	if err != nil {
 		return err
 	}
 	if !exists || oldest.Before(first) {
 		return errLacksKeys
 	}
-	j.hasKeys.Store(p.name, true)
+	kc.hasKeys.Store(p.name, true)
 	return nil
 }
 
@@ -165,47 +175,47 @@ func positionOf(p client.Position) adminclient.Position {
 }
 
 // isOwn reports that an entry on Pulsar was published on Geminga.
-func (j *Job) isOwn(e *client.Entry) bool {
-	return e.Metadata.Replicated && string(entrycopy.SourceOf(e.Section.Metadata).Cluster) == j.geminga.name
+func (kc *keyCopier) isOwn(e *client.Entry) bool {
+	return e.Metadata.Replicated && string(entrycopy.SourceOf(e.Section.Metadata).Cluster) == kc.geminga.name
 }
 
 // oldestCompacted returns the position of the first entry in Pulsar's compacted view that Geminga must get.
-func (j *Job) oldestCompacted(ctx context.Context, p *partition) (at adminclient.Position, exists bool, _ error) {
-	err := j.read(ctx, j.pulsar, reading{p.name, true, p.from.internal.Compacted.Entries, func(e *client.Entry) (bool, error) {
-		at, exists = positionOf(e.Position), !j.isOwn(e)
+func (kc *keyCopier) oldestCompacted(ctx context.Context, p *partition) (at adminclient.Position, exists bool, _ error) {
+	err := kc.pulsar.read(ctx, reading{p.name, true, p.from.internal.Compacted.Entries, func(e *client.Entry) (bool, error) {
+		at, exists = positionOf(e.Position), !kc.isOwn(e)
 		return !exists, nil
 	}})
 	return at, exists, err
 }
 
 // firstArrived returns the position on Pulsar of the first entry that Geminga has got from there.
-func (j *Job) firstArrived(ctx context.Context, p *partition) (at adminclient.Position, exists bool, _ error) {
-	err := j.read(ctx, j.geminga, reading{p.name, false, p.to.internal.Entries, func(e *client.Entry) (bool, error) {
+func (kc *keyCopier) firstArrived(ctx context.Context, p *partition) (at adminclient.Position, exists bool, _ error) {
+	err := kc.geminga.read(ctx, reading{p.name, false, p.to.internal.Entries, func(e *client.Entry) (bool, error) {
 		origin := entrycopy.SourceOf(e.Section.Metadata)
 		at = adminclient.Position{Ledger: origin.Ledger, Entry: origin.Entry}
-		exists = origin.HasPosition && string(origin.Cluster) == j.pulsar.name
+		exists = origin.HasPosition && string(origin.Cluster) == kc.pulsar.name
 		return !exists, nil
 	}})
 	return at, exists, err
 }
 
 // sendKeys sends the entries of the compacted view that lie before the log, which must be held.
-func (j *Job) sendKeys(ctx context.Context, p *partition) error {
-	stats, err := j.pulsar.InternalStats(ctx, p.name)
+func (kc *keyCopier) sendKeys(ctx context.Context, p *partition) error {
+	stats, err := kc.pulsar.InternalStats(ctx, p.name)
 	if err != nil {
-		return j.pulsar.failed(p.name, err)
+		return kc.pulsar.failed(p.name, err)
 	}
-	first, begun, err := j.firstArrived(ctx, p)
+	first, begun, err := kc.firstArrived(ctx, p)
 	if err != nil {
 		return err
 	}
-	s := &sender{job: j, name: p.name, schemas: map[int64][]byte{}, changed: make(chan struct{}, 1), ended: make(chan error, 1)}
+	s := &sender{env: kc.env, name: p.name, schemas: map[int64][]byte{}, changed: make(chan struct{}, 1), ended: make(chan error, 1)}
 	defer s.close()
-	err = j.read(ctx, j.pulsar, reading{p.name, true, stats.Compacted.Entries, func(e *client.Entry) (bool, error) {
+	err = kc.pulsar.read(ctx, reading{p.name, true, stats.Compacted.Entries, func(e *client.Entry) (bool, error) {
 		switch {
 		case len(stats.Ledgers) > 0 && e.Position.Ledger >= stats.Ledgers[0].ID:
 			return false, nil
-		case j.isOwn(e):
+		case kc.isOwn(e):
 			return true, nil
 		case begun && positionOf(e.Position).Before(first):
 			return false, errors.New("newer messages are on Geminga already")

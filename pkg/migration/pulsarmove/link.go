@@ -60,17 +60,22 @@ func (l Link) recordWith(own adminclient.ClusterData) adminclient.ClusterData {
 	return fields
 }
 
-func (j *Job) registrationOn(ctx context.Context, c *cluster) (r registration, err error) {
-	to, link := j.other(c), j.opts.ToPulsar
-	if c == j.pulsar {
-		link = j.opts.ToGeminga
+// linker sets up replication between the clusters, and undoes the changes that the journal records.
+type linker struct {
+	*env
+}
+
+func (lk *linker) registrationOn(ctx context.Context, c *cluster) (r registration, err error) {
+	to, link := lk.other(c), lk.opts.ToPulsar
+	if c == lk.pulsar {
+		link = lk.opts.ToGeminga
 	}
 	r.fields, err = c.recordOf(ctx, to.name)
 	if err != nil {
 		return r, err
 	}
 	r.exists = r.fields != nil
-	_, r.ours = j.journal.find(record{Kind: kindCluster, On: c.side})
+	_, r.ours = lk.journal.find(record{Kind: kindCluster, On: c.side})
 	if !link.writes(r) {
 		return r, nil
 	}
@@ -79,15 +84,15 @@ func (j *Job) registrationOn(ctx context.Context, c *cluster) (r registration, e
 	return r, err
 }
 
-func (j *Job) register(ctx context.Context, c *cluster) error {
-	r, err := j.registrationOn(ctx, c)
+func (lk *linker) register(ctx context.Context, c *cluster) error {
+	r, err := lk.registrationOn(ctx, c)
 	if err != nil || !r.write {
 		return err
 	}
-	if err := j.journal.note(ctx, record{Kind: kindCluster, On: c.side}); err != nil {
+	if err := lk.journal.note(ctx, record{Kind: kindCluster, On: c.side}); err != nil {
 		return err
 	}
-	name := j.other(c).name
+	name := lk.other(c).name
 	if r.exists {
 		return c.failed("cluster "+name, c.UpdateCluster(ctx, name, r.fields))
 	}
@@ -96,27 +101,27 @@ func (j *Job) register(ctx context.Context, c *cluster) error {
 
 // startAtEarliest makes Pulsar's new replicators send what is stored already. It must stay so until the end: a topic that is
 // opened or created later gets its replicator then.
-func (j *Job) startAtEarliest(ctx context.Context) error {
-	earliest := func() bool { return strings.EqualFold(j.pulsar.settings.text(startAt), "earliest") }
-	if err := j.pulsar.readSettings(ctx); err != nil || earliest() {
+func (lk *linker) startAtEarliest(ctx context.Context) error {
+	earliest := func() bool { return strings.EqualFold(lk.pulsar.settings.text(startAt), "earliest") }
+	if err := lk.pulsar.readSettings(ctx); err != nil || earliest() {
 		return err
 	}
-	stored, err := j.pulsar.storedSettings(ctx)
+	stored, err := lk.pulsar.storedSettings(ctx)
 	if err != nil {
 		return err
 	}
 	r := record{Kind: kindSetting, On: onPulsar, Place: settingPlace(startAt), Value: stored.text(startAt)}
-	if err := j.journal.note(ctx, r); err != nil {
+	if err := lk.journal.note(ctx, r); err != nil {
 		return err
 	}
-	if err := j.pulsar.storeSetting(ctx, r.Place, "earliest"); err != nil {
+	if err := lk.pulsar.storeSetting(ctx, r.Place, "earliest"); err != nil {
 		return err
 	}
-	return j.await(ctx, func() ([]delay, error) {
-		if err := j.pulsar.readSettings(ctx); err != nil || earliest() {
+	return lk.await(ctx, func() ([]delay, error) {
+		if err := lk.pulsar.readSettings(ctx); err != nil || earliest() {
 			return nil, err
 		}
-		return []delay{{subject: startAt + "=earliest", reason: "Pulsar does not show a setting."}}, nil
+		return []delay{{Subject: startAt + "=earliest", Reason: "Pulsar does not show a setting."}}, nil
 	})
 }
 
@@ -136,31 +141,31 @@ func editedList(list []string, own, other string, with bool) ([]string, error) {
 const globalList = "global"
 
 // addToList adds the other cluster to a list of a namespace or a topic.
-func (j *Job) addToList(ctx context.Context, c *cluster, ns *namespace, at place) error {
+func (lk *linker) addToList(ctx context.Context, c *cluster, ns *namespace, at place) error {
 	r := record{Kind: kindList, On: c.side, Owner: ns.String(), Place: at}
 	list, err := c.clusterList(ctx, at)
 	if err == nil && len(list) == 0 {
 		r.Value = globalList
 		list, err = c.clusterList(ctx, at.global())
 	}
-	if err != nil || slices.Contains(list, j.other(c).name) {
+	if err != nil || slices.Contains(list, lk.other(c).name) {
 		return err
 	}
-	if list, err = editedList(list, c.name, j.other(c).name, true); err != nil {
+	if list, err = editedList(list, c.name, lk.other(c).name, true); err != nil {
 		return c.failed(at.Path, err)
 	}
-	if err := j.journal.note(ctx, r); err != nil {
+	if err := lk.journal.note(ctx, r); err != nil {
 		return err
 	}
 	return c.send(ctx, http.MethodPost, at.Path, list)
 }
 
-func (j *Job) removeFromList(ctx context.Context, c *cluster, r record) error {
+func (lk *linker) removeFromList(ctx context.Context, c *cluster, r record) error {
 	list, err := c.clusterList(ctx, r.Place)
-	if err != nil || !slices.Contains(list, j.other(c).name) {
+	if err != nil || !slices.Contains(list, lk.other(c).name) {
 		return err
 	}
-	if list, err = editedList(list, c.name, j.other(c).name, false); err != nil {
+	if list, err = editedList(list, c.name, lk.other(c).name, false); err != nil {
 		return c.failed(r.Place.Path, err)
 	}
 	if r.Value == globalList {
@@ -176,17 +181,17 @@ func (j *Job) removeFromList(ctx context.Context, c *cluster, r record) error {
 }
 
 // allow lets a tenant use the other cluster, or no longer.
-func (j *Job) allow(ctx context.Context, c *cluster, name string, allowed bool) error {
+func (lk *linker) allow(ctx context.Context, c *cluster, name string, allowed bool) error {
 	tenant, err := c.Tenant(ctx, name)
-	if err != nil || slices.Contains(tenant.AllowedClusters, j.other(c).name) == allowed {
+	if err != nil || slices.Contains(tenant.AllowedClusters, lk.other(c).name) == allowed {
 		return c.failed("tenant "+name, err)
 	}
-	tenant.AllowedClusters, err = editedList(tenant.AllowedClusters, c.name, j.other(c).name, allowed)
+	tenant.AllowedClusters, err = editedList(tenant.AllowedClusters, c.name, lk.other(c).name, allowed)
 	if err != nil {
 		return c.failed("tenant "+name, err)
 	}
 	if allowed {
-		if err := j.journal.note(ctx, record{Kind: kindTenant, On: c.side, Owner: name}); err != nil {
+		if err := lk.journal.note(ctx, record{Kind: kindTenant, On: c.side, Owner: name}); err != nil {
 			return err
 		}
 	}
@@ -194,27 +199,27 @@ func (j *Job) allow(ctx context.Context, c *cluster, name string, allowed bool) 
 }
 
 // link switches replication on, in both directions.
-func (j *Job) link(ctx context.Context, ns *namespace) error {
-	for _, c := range []*cluster{j.pulsar, j.geminga} {
+func (lk *linker) link(ctx context.Context, ns *namespace) error {
+	for _, c := range []*cluster{lk.pulsar, lk.geminga} {
 		_, now, err := c.namespacePolicies(ctx, ns.name)
 		if err != nil {
 			return err
 		}
-		if err := j.allow(ctx, c, ns.name.Tenant, true); err != nil {
+		if err := lk.allow(ctx, c, ns.name.Tenant, true); err != nil {
 			return err
 		}
 		if len(now.Allowed) > 0 {
-			if err := j.addToList(ctx, c, ns, allowedClustersOf(ns.scope())); err != nil {
+			if err := lk.addToList(ctx, c, ns, allowedClustersOf(ns.scope())); err != nil {
 				return err
 			}
 		}
-		if err := j.addToList(ctx, c, ns, replicationClustersOf(ns.scope())); err != nil {
+		if err := lk.addToList(ctx, c, ns, replicationClustersOf(ns.scope())); err != nil {
 			return err
 		}
 	}
 	for _, t := range ns.topics {
 		if len(t.clusters) > 0 {
-			if err := j.addToList(ctx, j.pulsar, ns, replicationClustersOf(t.scope())); err != nil {
+			if err := lk.addToList(ctx, lk.pulsar, ns, replicationClustersOf(t.scope())); err != nil {
 				return err
 			}
 		}
@@ -223,27 +228,27 @@ func (j *Job) link(ctx context.Context, ns *namespace) error {
 }
 
 // undo reverses the changes of a kind that are wanted, and forgets them.
-func (j *Job) undo(ctx context.Context, kind recordKind, wanted func(record) bool) error {
-	for _, r := range j.journal.list(kind, wanted) {
-		if err := unless(http.StatusNotFound, j.reverse(ctx, r)); err != nil {
+func (lk *linker) undo(ctx context.Context, kind recordKind, wanted func(record) bool) error {
+	for _, r := range lk.journal.list(kind, wanted) {
+		if err := unless(http.StatusNotFound, lk.reverse(ctx, r)); err != nil {
 			return err
 		}
-		if err := j.journal.remove(ctx, r); err != nil {
+		if err := lk.journal.remove(ctx, r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (j *Job) reverse(ctx context.Context, r record) error {
-	switch c := j.clusterOn(r.On); r.Kind {
+func (lk *linker) reverse(ctx context.Context, r record) error {
+	switch c := lk.clusterOn(r.On); r.Kind {
 	case kindList:
-		return j.removeFromList(ctx, c, r)
+		return lk.removeFromList(ctx, c, r)
 	case kindTenant:
-		return j.allow(ctx, c, r.Owner, false)
+		return lk.allow(ctx, c, r.Owner, false)
 	case kindCluster:
-		name := j.other(c).name
-		return c.failed("cluster "+name, j.persist(ctx, http.StatusPreconditionFailed, func() error {
+		name := lk.other(c).name
+		return c.failed("cluster "+name, lk.retryOn(ctx, http.StatusPreconditionFailed, func() error {
 			return c.DeleteCluster(ctx, name)
 		}))
 	case kindSetting:
@@ -254,14 +259,14 @@ func (j *Job) reverse(ctx context.Context, r record) error {
 }
 
 // undoShared reverses what no namespace needs any more.
-func (j *Job) undoShared(ctx context.Context) error {
+func (lk *linker) undoShared(ctx context.Context) error {
 	needed := map[string]bool{} // by owner
-	for _, r := range j.journal.list(kindState, func(r record) bool { return state(r.Value).underWay() }) {
+	for _, r := range lk.journal.list(kindState, func(r record) bool { return state(r.Value).underWay() }) {
 		tenant, _, _ := strings.Cut(r.Owner, "/")
 		needed[tenant], needed[""] = true, true
 	}
 	for _, kind := range []recordKind{kindTenant, kindSetting, kindCluster} {
-		if err := j.undo(ctx, kind, func(r record) bool { return !needed[r.Owner] }); err != nil {
+		if err := lk.undo(ctx, kind, func(r record) bool { return !needed[r.Owner] }); err != nil {
 			return err
 		}
 	}

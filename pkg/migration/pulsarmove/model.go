@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/migration"
 	"geminga/pkg/remote/adminclient"
 )
 
@@ -15,7 +16,7 @@ type clusterNames struct{ pulsar, geminga string }
 // survey is what both clusters have of the namespaces that are moved.
 type survey struct {
 	namespaces []*namespace
-	findings   Findings // why others are left out
+	findings   migration.Findings // why others are left out
 }
 
 // namespace is one of Pulsar's, as a survey has found it.

@@ -8,25 +8,31 @@ import (
 	"slices"
 )
 
+// policyEditor suspends policies on both clusters during the migration, and puts them in force at its end.
+type policyEditor struct {
+	*env
+	linker *linker
+}
+
 // override changes a policy until its record is restored.
-func (j *Job) override(ctx context.Context, c *cluster, kind recordKind, namespace string, o override) error {
+func (pe *policyEditor) override(ctx context.Context, c *cluster, kind recordKind, namespace string, o override) error {
 	r := record{Kind: kind, On: c.side, Owner: namespace, Place: o.at, Value: string(o.before)}
-	if err := j.journal.note(ctx, r); err != nil {
+	if err := pe.journal.note(ctx, r); err != nil {
 		return err
 	}
 	return c.setPolicy(ctx, o.at, o.now)
 }
 
 // restore undoes an override, if there is one.
-func (j *Job) restore(ctx context.Context, c *cluster, kind recordKind, namespace string, at place) error {
-	return j.undo(ctx, kind, func(r record) bool { return r.On == c.side && r.Owner == namespace && r.Place.Path == at.Path })
+func (pe *policyEditor) restore(ctx context.Context, c *cluster, kind recordKind, namespace string, at place) error {
+	return pe.linker.undo(ctx, kind, func(r record) bool { return r.On == c.side && r.Owner == namespace && r.Place.Path == at.Path })
 }
 
 // originalOn looks the overrides of a namespace and its topics up.
-func (j *Job) originalOn(c *cluster, ns *namespace) original {
+func (en *env) originalOn(c *cluster, ns *namespace) original {
 	return func(at place) (policyValue, bool) {
 		for _, kind := range []recordKind{kindPolicy, kindReader} {
-			if r, ok := j.journal.find(record{Kind: kind, On: c.side, Owner: ns.String(), Place: at}); ok {
+			if r, ok := en.journal.find(record{Kind: kind, On: c.side, Owner: ns.String(), Place: at}); ok {
 				return policyValue(r.Value), true
 			}
 		}
@@ -34,13 +40,13 @@ func (j *Job) originalOn(c *cluster, ns *namespace) original {
 	}
 }
 
-func (j *Job) values(ns *namespace) []value {
-	return namespaceValues(ns, j.pulsar.settings, j.originalOn(j.pulsar, ns))
+func (en *env) values(ns *namespace) []value {
+	return namespaceValues(ns, en.pulsar.settings, en.originalOn(en.pulsar, ns))
 }
 
-func (j *Job) lift(ctx context.Context, ns *namespace, values []value) error {
+func (pe *policyEditor) lift(ctx context.Context, ns *namespace, values []value) error {
 	for _, o := range liftsOf(values) {
-		if err := j.override(ctx, j.pulsar, kindPolicy, ns.String(), o); err != nil {
+		if err := pe.override(ctx, pe.pulsar, kindPolicy, ns.String(), o); err != nil {
 			return err
 		}
 	}
@@ -48,24 +54,24 @@ func (j *Job) lift(ctx context.Context, ns *namespace, values []value) error {
 }
 
 // holdNamespace switches the policies off that wait for the end of the move, and sets the others.
-func (j *Job) holdNamespace(ctx context.Context, ns *namespace, values []value) error {
-	there, _, err := j.geminga.namespacePolicies(ctx, ns.name)
+func (pe *policyEditor) holdNamespace(ctx context.Context, ns *namespace, values []value) error {
+	onTarget, _, err := pe.geminga.namespacePolicies(ctx, ns.name)
 	if err != nil {
 		return err
 	}
 	before := map[string]policyValue{}
 	for _, v := range values {
-		if now := v.in(there, j.geminga.name); v.off != unset && now != unset {
+		if now := v.in(onTarget, pe.geminga.name); v.off != unset && now != unset {
 			before[v.local.Path] = now
 		}
 	}
 	text, _ := json.Marshal(before) // of texts
-	if err := j.journal.note(ctx, record{Kind: kindHeld, Owner: ns.String(), Value: string(text)}); err != nil {
+	if err := pe.journal.note(ctx, record{Kind: kindHeld, Owner: ns.String(), Value: string(text)}); err != nil {
 		return err
 	}
 	for _, v := range values {
-		if wanted := v.duringMove(j.geminga.settings); wanted != unset && wanted != v.in(there, j.geminga.name) {
-			if err := j.geminga.setPolicy(ctx, v.local, wanted); err != nil {
+		if wanted := v.duringMove(pe.geminga.settings); wanted != unset && wanted != v.in(onTarget, pe.geminga.name) {
+			if err := pe.geminga.setPolicy(ctx, v.local, wanted); err != nil {
 				return err
 			}
 		}
@@ -73,8 +79,8 @@ func (j *Job) holdNamespace(ctx context.Context, ns *namespace, values []value) 
 	return nil
 }
 
-func (j *Job) releaseNamespace(ctx context.Context, ns *namespace) error {
-	r, held := j.journal.find(record{Kind: kindHeld, Owner: ns.String()})
+func (pe *policyEditor) releaseNamespace(ctx context.Context, ns *namespace) error {
+	r, held := pe.journal.find(record{Kind: kindHeld, Owner: ns.String()})
 	if !held {
 		return nil
 	}
@@ -82,28 +88,28 @@ func (j *Job) releaseNamespace(ctx context.Context, ns *namespace) error {
 	if err := json.Unmarshal([]byte(r.Value), &before); err != nil {
 		return fmt.Errorf("the record of %s in %s: %w", ns, JournalNamespace, err)
 	}
-	for _, v := range slices.Backward(j.values(ns)) {
+	for _, v := range slices.Backward(pe.values(ns)) {
 		if v.off == unset {
 			continue
 		}
-		if err := j.geminga.setPolicy(ctx, v.local, v.afterMove(j.geminga.settings, before[v.local.Path])); err != nil {
+		if err := pe.geminga.setPolicy(ctx, v.local, v.afterMove(pe.geminga.settings, before[v.local.Path])); err != nil {
 			return err
 		}
 	}
-	return j.journal.remove(ctx, r)
+	return pe.journal.remove(ctx, r)
 }
 
 // holdTopic switches off what a topic that Geminga had before the move sets itself, which would win over its namespace.
-func (j *Job) holdTopic(ctx context.Context, t *topic) error {
+func (pe *policyEditor) holdTopic(ctx context.Context, t *topic) error {
 	for i := range slices.Backward(policyTable) { // the quotas first, as unlimited retention fits any
 		p := &policyTable[i]
 		if p.off == unset || !p.ofTopic.exists() {
 			continue
 		}
 		for _, at := range []place{p.at(t.scope()), p.at(t.scope()).global()} {
-			own, err := j.geminga.readPolicy(ctx, p, at)
+			own, err := pe.geminga.readPolicy(ctx, p, at)
 			if err == nil && own != unset && own != p.off {
-				err = j.override(ctx, j.geminga, kindPolicy, t.namespace.String(), override{at, own, p.off})
+				err = pe.override(ctx, pe.geminga, kindPolicy, t.namespace.String(), override{at, own, p.off})
 			}
 			if err != nil {
 				return err
@@ -114,18 +120,18 @@ func (j *Job) holdTopic(ctx context.Context, t *topic) error {
 }
 
 // setTopicPolicies sets either those that wait for the end of the move, or the others.
-func (j *Job) setTopicPolicies(ctx context.Context, t *topic, atEnd bool) error {
+func (pe *policyEditor) setTopicPolicies(ctx context.Context, t *topic, atEnd bool) error {
 	for _, v := range t.values {
 		if v.lacks != "" || (v.off != unset) != atEnd {
 			continue
 		}
-		if err := j.geminga.setPolicy(ctx, v.place(), v.own); err != nil {
+		if err := pe.geminga.setPolicy(ctx, v.place(), v.own); err != nil {
 			return err
 		}
 		// Pulsar's value takes the place of the one that the topic had on Geminga.
-		held, ok := j.journal.find(record{Kind: kindPolicy, On: onGeminga, Owner: t.namespace.String(), Place: v.place()})
+		held, ok := pe.journal.find(record{Kind: kindPolicy, On: onGeminga, Owner: t.namespace.String(), Place: v.place()})
 		if ok && atEnd {
-			if err := unless(http.StatusNotFound, j.journal.remove(ctx, held)); err != nil {
+			if err := unless(http.StatusNotFound, pe.journal.remove(ctx, held)); err != nil {
 				return err
 			}
 		}

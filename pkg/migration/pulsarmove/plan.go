@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"geminga/pkg/migration"
 )
 
 // Plan is what a copy would bring over, and what it would not.
@@ -14,11 +16,11 @@ type Plan struct {
 	Geminga string `json:"geminga"`
 	Version string `json:"pulsarVersion"`
 	// ToGeminga and ToPulsar are the addresses that the replicators connect to.
-	ToGeminga  string          `json:"toGeminga"`
-	ToPulsar   string          `json:"toPulsar"`
-	Namespaces []NamespacePlan `json:"namespaces"`
-	Findings   Findings        `json:"findings"`
-	Functions  []FunctionPlan  `json:"functions,omitempty"`
+	ToGeminga  string             `json:"toGeminga"`
+	ToPulsar   string             `json:"toPulsar"`
+	Namespaces []NamespacePlan    `json:"namespaces"`
+	Findings   migration.Findings `json:"findings"`
+	Functions  []FunctionPlan     `json:"functions,omitempty"`
 }
 
 // NamespacePlan counts what a namespace has.
@@ -34,46 +36,47 @@ type NamespacePlan struct {
 	Bytes         int64  `json:"bytes"`
 }
 
-// Plan only reads.
-func (j *Job) Plan(ctx context.Context) (Plan, error) {
-	_, plan, err := j.plan(ctx)
-	return plan, err
+// planner works out what a copy would do. It changes nothing.
+type planner struct {
+	*env
+	linker   *linker
+	surveyor *surveyor
 }
 
-func (j *Job) plan(ctx context.Context) (s *survey, plan Plan, err error) {
+func (pl *planner) plan(ctx context.Context) (s *survey, plan Plan, err error) {
 	// A namespace that is finished has its clients on Geminga, so it is copied again only by name.
-	wanted := func(name string, s state) bool { return s != finished || slices.Contains(j.opts.Only, name) }
-	if s, err = j.survey(ctx, selection{wanted: wanted, lenient: true}); err != nil {
+	wanted := func(name string, s state) bool { return s != finished || slices.Contains(pl.opts.Only, name) }
+	if s, err = pl.surveyor.survey(ctx, selection{wanted: wanted, lenient: true}); err != nil {
 		return nil, plan, err
 	}
-	if err := j.readDetails(ctx, topicsOf(s.namespaces...)); err != nil {
+	if err := pl.surveyor.readDetails(ctx, topicsOf(s.namespaces...)); err != nil {
 		return nil, plan, err
 	}
-	if err := j.findTransactions(ctx, partitionsOf(s.namespaces...)); err != nil {
+	if err := pl.surveyor.findTransactions(ctx, partitionsOf(s.namespaces...)); err != nil {
 		return nil, plan, err
 	}
 	plan = Plan{
-		Pulsar: j.pulsar.name, Geminga: j.geminga.name, Namespaces: []NamespacePlan{}, Findings: append(Findings{}, s.findings...),
+		Pulsar: pl.pulsar.name, Geminga: pl.geminga.name, Namespaces: []NamespacePlan{}, Findings: append(migration.Findings{}, s.findings...),
 	}
-	if err := j.planLink(ctx, &plan); err != nil {
+	if err := pl.planLink(ctx, &plan); err != nil {
 		return nil, plan, err
 	}
-	c := j.checker(&plan.Findings)
+	c := pl.checker(&plan.Findings)
 	c.checkSettings()
 	for _, ns := range s.namespaces {
-		values := j.values(ns)
+		values := pl.values(ns)
 		plan.Namespaces = append(plan.Namespaces, countNamespace(ns, values))
 		c.checkConflicts(ns)
 		c.checkNamespace(ns, values)
-		if err := cmp.Or(j.findScalableTopics(ctx, ns, &plan.Findings), j.findFunctions(ctx, ns, &plan)); err != nil {
+		if err := cmp.Or(pl.findScalableTopics(ctx, ns, &plan.Findings), pl.findFunctions(ctx, ns, &plan)); err != nil {
 			return nil, plan, err
 		}
 	}
 	return s, plan, nil
 }
 
-func (j *Job) checker(found *Findings) checker {
-	return checker{j.names(), j.pulsar.settings, j.geminga.settings, found}
+func (en *env) checker(found *migration.Findings) checker {
+	return checker{en.names(), en.pulsar.settings, en.geminga.settings, found}
 }
 
 func countNamespace(ns *namespace, values []value) NamespacePlan {
@@ -95,49 +98,49 @@ func countNamespace(ns *namespace, values []value) NamespacePlan {
 }
 
 // planLink finds whether the two clusters can replicate to each other, and at which addresses.
-func (j *Job) planLink(ctx context.Context, plan *Plan) (err error) {
-	plan.Version, err = j.pulsar.version(ctx)
+func (pl *planner) planLink(ctx context.Context, plan *Plan) (err error) {
+	plan.Version, err = pl.pulsar.version(ctx)
 	if err != nil {
 		return err
 	}
-	dynamic, err := j.pulsar.dynamicSettingNames(ctx)
+	dynamic, err := pl.pulsar.dynamicSettingNames(ctx)
 	if err != nil {
 		return err
 	}
-	j.checker(&plan.Findings).checkClusters(plan.Version, dynamic)
-	if j.pulsar.name == j.geminga.name {
+	pl.checker(&plan.Findings).checkClusters(plan.Version, dynamic)
+	if pl.pulsar.name == pl.geminga.name {
 		return nil
 	}
-	plan.ToGeminga, err = j.planRegistration(ctx, j.pulsar, "--link-to-geminga", &plan.Findings)
+	plan.ToGeminga, err = pl.planRegistration(ctx, pl.pulsar, "--link-to-geminga", &plan.Findings)
 	if err != nil {
 		return err
 	}
-	plan.ToPulsar, err = j.planRegistration(ctx, j.geminga, "--link-to-pulsar", &plan.Findings)
+	plan.ToPulsar, err = pl.planRegistration(ctx, pl.geminga, "--link-to-pulsar", &plan.Findings)
 	return err
 }
 
-func (j *Job) planRegistration(ctx context.Context, c *cluster, flag string, found *Findings) (address string, _ error) {
-	r, err := j.registrationOn(ctx, c)
-	switch to := j.other(c); {
+func (pl *planner) planRegistration(ctx context.Context, c *cluster, flag string, found *migration.Findings) (address string, _ error) {
+	r, err := pl.linker.registrationOn(ctx, c)
+	switch to := pl.other(c); {
 	case err != nil:
 		return "", err
 	case r.exists && !r.ours:
-		found.Add(Note, fmt.Sprintf("%s knows a cluster %q already. That record is used as it is, and stays.", c.side, to.name))
+		found.Add(migration.Note, fmt.Sprintf("%s knows a cluster %q already. That record is used as it is, and stays.", c.side, to.name))
 	case r.address() == "":
 		const text = "Say with %s at which addresses, and with which credentials, %s's brokers reach %s."
-		found.Add(Blocker, fmt.Sprintf(text, flag, c.side, to.side))
+		found.Add(migration.Blocker, fmt.Sprintf(text, flag, c.side, to.side))
 	}
 	return r.address(), nil
 }
 
 // findScalableTopics names what no replicator can copy.
-func (j *Job) findScalableTopics(ctx context.Context, ns *namespace, found *Findings) error {
-	names, err := j.pulsar.running(ctx, scalableTopics, ns.name)
+func (pl *planner) findScalableTopics(ctx context.Context, ns *namespace, found *migration.Findings) error {
+	names, err := pl.pulsar.running(ctx, scalableTopics, ns.name)
 	for _, name := range names {
 		if !strings.Contains(name, "/") {
 			name = ns.String() + "/" + name
 		}
-		found.Add(Gap, "Scalable topics cannot be replicated, so they are not copied.", name)
+		found.Add(migration.Gap, "Scalable topics cannot be replicated, so they are not copied.", name)
 	}
 	return err
 }

@@ -45,9 +45,15 @@ func (h *policyHolders) add(ns naming.NamespaceName, event *entryformat.Metadata
 	h.names[name.Partitioned()] = true
 }
 
+// policyEventReader finds the topics that may have policies of their own.
+type policyEventReader struct {
+	*env
+	unreachable bool // the brokers did not answer, so later namespaces do not wait for them again
+}
+
 // findPolicyHolders never fails, because asking every topic gives the same answers.
-func (j *Job) findPolicyHolders(ctx context.Context, ns naming.NamespaceName) *policyHolders {
-	s := j.pulsar.settings
+func (er *policyEventReader) findPolicyHolders(ctx context.Context, ns naming.NamespaceName) *policyHolders {
+	s := er.pulsar.settings
 	if s.text("topicLevelPoliciesEnabled") == "false" {
 		return &policyHolders{}
 	}
@@ -55,23 +61,23 @@ func (j *Job) findPolicyHolders(ctx context.Context, ns naming.NamespaceName) *p
 		return &policyHolders{unknown: true}
 	}
 	holders := &policyHolders{}
-	if err := j.readPolicyEvents(ctx, ns, holders); err != nil {
+	if err := er.readPolicyEvents(ctx, ns, holders); err != nil {
 		holders.unknown = true
 	}
 	return holders
 }
 
-func (j *Job) readPolicyEvents(ctx context.Context, ns naming.NamespaceName, holders *policyHolders) error {
+func (er *policyEventReader) readPolicyEvents(ctx context.Context, ns naming.NamespaceName, holders *policyHolders) error {
 	name, err := naming.ParseTopicName(ns.String() + "/" + naming.ChangeEventsTopic)
 	if err != nil {
 		return err
 	}
-	events, err := j.pulsar.Topic(ctx, name)
+	events, err := er.pulsar.Topic(ctx, name)
 	if err != nil {
 		return err
 	}
 	for _, part := range events.Parts() {
-		if err := j.readEventsOf(ctx, part, holders); err != nil {
+		if err := er.readEventsOf(ctx, part, holders); err != nil {
 			return err
 		}
 	}
@@ -79,12 +85,12 @@ func (j *Job) readPolicyEvents(ctx context.Context, ns naming.NamespaceName, hol
 }
 
 // readEventsOf reads the compacted view and the log behind it, as Pulsar's brokers do.
-func (j *Job) readEventsOf(ctx context.Context, part naming.TopicName, holders *policyHolders) error {
-	stats, err := j.pulsar.InternalStats(ctx, part)
+func (er *policyEventReader) readEventsOf(ctx context.Context, part naming.TopicName, holders *policyHolders) error {
+	stats, err := er.pulsar.InternalStats(ctx, part)
 	if err != nil || stats.Entries <= 0 && stats.Compacted.Entries <= 0 {
 		return err
 	}
-	if j.eventsUnreachable {
+	if er.unreachable {
 		return client.ErrUnreachable
 	}
 	arrived := false
@@ -97,8 +103,8 @@ func (j *Job) readEventsOf(ctx context.Context, part naming.TopicName, holders *
 	}
 	ctx, cancel := context.WithTimeout(ctx, eventsTimeout)
 	defer cancel()
-	err = j.read(ctx, j.pulsar, reading{name: part, compacted: true, entries: math.MaxInt64, visit: visit})
-	j.eventsUnreachable = err != nil && (isUnreachable(err) || ctx.Err() != nil)
+	err = er.pulsar.read(ctx, reading{name: part, compacted: true, entries: math.MaxInt64, visit: visit})
+	er.unreachable = err != nil && (isUnreachable(err) || ctx.Err() != nil)
 	if !arrived { // the counters and the reader disagree
 		holders.unknown = true
 	}

@@ -9,16 +9,17 @@ import (
 	"strings"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/migration"
 	"geminga/pkg/migration/verification"
 )
 
 // Status is how far a move has got.
 type Status struct {
-	Pulsar     string     `json:"pulsar"` // the clusters' names
-	Geminga    string     `json:"geminga"`
-	Namespaces []Progress `json:"namespaces"`
-	Total      Progress   `json:"total"`
-	Findings   Findings   `json:"findings"`
+	Pulsar     string             `json:"pulsar"` // the clusters' names
+	Geminga    string             `json:"geminga"`
+	Namespaces []Progress         `json:"namespaces"`
+	Total      Progress           `json:"total"`
+	Findings   migration.Findings `json:"findings"`
 
 	delays []delay // all that has not arrived
 }
@@ -78,17 +79,17 @@ func (p *Progress) judge(acceptGaps bool) {
 
 // statusOf judges a survey.
 func statusOf(s *survey, names clusterNames, acceptGaps bool) Status {
-	status := Status{Pulsar: names.pulsar, Geminga: names.geminga, Findings: append(Findings{}, s.findings...)}
+	status := Status{Pulsar: names.pulsar, Geminga: names.geminga, Findings: append(migration.Findings{}, s.findings...)}
 	status.Total = Progress{Arrived: true, Returns: true}
 	for _, ns := range s.namespaces {
 		progress := Progress{Name: ns.String(), State: string(ns.state), Arrived: ns.state == linked, Returns: true}
-		var found Findings
+		var found migration.Findings
 		if ns.state == notCopied || ns.state == cancelled {
 			progress.State = "not copied"
 		}
 		if ns.state != linked {
-			found.Add(Waiting, notLinked(ns.state), ns.String())
-			status.delays = append(status.delays, delay{subject: ns.String(), reason: notLinked(ns.state)})
+			found.Add(migration.Waiting, notLinked(ns.state), ns.String())
+			status.delays = append(status.delays, delay{Subject: ns.String(), Reason: notLinked(ns.state)})
 		}
 		for _, p := range partitionsOf(ns) {
 			ofPartition := p.progress(names, &found)
@@ -97,7 +98,7 @@ func statusOf(s *survey, names clusterNames, acceptGaps bool) Status {
 				status.delays = append(status.delays, p.delay())
 			}
 		}
-		progress.Gaps = len(found.Of(Gap)) > 0
+		progress.Gaps = len(found.Of(migration.Gap)) > 0
 		progress.judge(acceptGaps)
 		status.Total.add(progress)
 		status.Namespaces = append(status.Namespaces, progress)
@@ -118,17 +119,17 @@ func notLinked(s state) string {
 
 // delay says what a partition that has not arrived waits for.
 func (p *partition) delay() delay {
-	d := delay{subject: p.name.String(), reason: cmp.Or(p.awaits(), heldBackOnGeminga)}
-	if d.reason == onTheirWay && len(p.heldBy) > 0 {
-		d.reason, d.detail = OpenTransaction, strings.Join(p.heldBy, "; ")
+	d := delay{Subject: p.name.String(), Reason: cmp.Or(p.awaits(), heldBackOnGeminga)}
+	if d.Reason == onTheirWay && len(p.heldBy) > 0 {
+		d.Reason, d.Detail = OpenTransaction, strings.Join(p.heldBy, "; ")
 	}
 	if !p.caughtUp {
-		d.flow = p.from.flow()
+		d.Flow = p.from.flow()
 	}
 	return d
 }
 
-func (p *partition) progress(names clusterNames, found *Findings) Progress {
+func (p *partition) progress(names clusterNames, found *migration.Findings) Progress {
 	progress := Progress{
 		Entries: p.from.internal.Entries, ToSend: p.from.replicator.Backlog, ToReturn: p.to.replicator.Backlog, Returns: true,
 		OnPulsar: p.from.clients(), OnGeminga: p.to.clients(),
@@ -143,17 +144,17 @@ func (p *partition) progress(names clusterNames, found *Findings) Progress {
 	subject, persistent := p.topic.String(), p.name.IsPersistent()
 	if p.to.exists && persistent && (!p.to.linked || p.to.replicator.stuck()) {
 		progress.Returns = false
-		found.Add(Note, strings.TrimSpace("What is published on Geminga does not reach Pulsar. "+p.to.replicator.WhyIdle), subject)
+		found.Add(migration.Note, strings.TrimSpace("What is published on Geminga does not reach Pulsar. "+p.to.replicator.WhyIdle), subject)
 	}
 	if slices.ContainsFunc(p.to.Publishers, isReplicator) {
-		found.Add(Note, "Pulsar's replicator counts as an ordinary producer on Geminga, so messages may be stored twice. "+
+		found.Add(migration.Note, "Pulsar's replicator counts as an ordinary producer on Geminga, so messages may be stored twice. "+
 			"Give the link a superuser's role, or one of replicatorRoles.", subject)
 	}
 	switch why := p.awaits(); {
 	case why == onTheirWay && len(p.heldBy) > 0:
-		p.reportTransactions(Waiting, found)
+		p.reportTransactions(migration.Waiting, found)
 	case why != "":
-		found.Add(Waiting, why, subject)
+		found.Add(migration.Waiting, why, subject)
 	default:
 		progress.Arrived = p.compared == nil || !p.compared.heldBack
 	}
@@ -227,7 +228,7 @@ func (p *partition) inDoubt() bool {
 }
 
 // reportThirdClusters finds those whose messages Pulsar's replicators do not pass on.
-func (p *partition) reportThirdClusters(names clusterNames, found *Findings) {
+func (p *partition) reportThirdClusters(names clusterNames, found *migration.Findings) {
 	t := p.topic
 	others := slices.Concat(t.clusters, slices.Sorted(maps.Keys(p.from.Replication)))
 	if t.namespace.state == notCopied && len(t.clusters) == 0 {
@@ -236,7 +237,7 @@ func (p *partition) reportThirdClusters(names clusterNames, found *Findings) {
 	for _, other := range others {
 		if _, direct := p.to.Replication[other]; other != names.pulsar && other != names.geminga && !direct {
 			const text = "The cluster %s stays in the list, and Pulsar does not pass its messages on. Make it replicate to Geminga too."
-			found.Add(Gap, fmt.Sprintf(text, other), t.String())
+			found.Add(migration.Gap, fmt.Sprintf(text, other), t.String())
 		}
 	}
 }
@@ -245,33 +246,33 @@ func (p *partition) reportThirdClusters(names clusterNames, found *Findings) {
 const OpenTransaction = "A transaction is open on Pulsar, which sends nothing behind its first message until it ends. " +
 	"Wait for that, or abort it with pulsar-admin transactions abort-transaction."
 
-func (p *partition) reportTransactions(level Level, found *Findings) {
+func (p *partition) reportTransactions(level migration.Level, found *migration.Findings) {
 	for _, transaction := range p.heldBy {
 		found.Add(level, OpenTransaction, p.name.String()+": "+transaction)
 	}
 }
 
-func (p *partition) reportKeys(found *Findings) {
+func (p *partition) reportKeys(found *migration.Findings) {
 	switch subject := p.topic.String(); {
 	case errors.Is(p.lacksKeys, errLacksKeys):
-		found.Add(Gap, "Geminga lacks keys that only compaction has kept on Pulsar, and they cannot be put before the newer messages. "+
+		found.Add(migration.Gap, "Geminga lacks keys that only compaction has kept on Pulsar, and they cannot be put before the newer messages. "+
 			"Publish their values again; or cancel the move, delete the topic on Geminga, and copy again.", subject)
 	case p.lacksKeys != nil:
-		found.Add(Gap, "It is not known whether Geminga has the keys that only compaction has kept: "+p.lacksKeys.Error()+".", subject)
+		found.Add(migration.Gap, "It is not known whether Geminga has the keys that only compaction has kept: "+p.lacksKeys.Error()+".", subject)
 	}
 }
 
-func (p *partition) reportComparison(found *Findings) {
+func (p *partition) reportComparison(found *migration.Findings) {
 	c := p.compared
 	switch {
 	case c == nil:
 		return
 	case c.refused:
-		found.Add(Note, "A policy refuses a reader, so the two sides are not compared yet. Run verify.", p.topic.String())
+		found.Add(migration.Note, "A policy refuses a reader, so the two sides are not compared yet. Run verify.", p.topic.String())
 	case c.err != nil:
-		found.Add(Gap, "The two sides cannot be compared: "+c.err.Error()+".", p.topic.String())
+		found.Add(migration.Gap, "The two sides cannot be compared: "+c.err.Error()+".", p.topic.String())
 	case c.heldBack:
-		found.Add(Waiting, heldBackOnGeminga, p.topic.String())
+		found.Add(migration.Waiting, heldBackOnGeminga, p.topic.String())
 		return
 	}
 	for _, problem := range c.Problems {
@@ -285,28 +286,28 @@ func (p *partition) reportComparison(found *Findings) {
 }
 
 // explain says how much a problem matters, and what to do. retained says that Pulsar keeps acknowledged messages on purpose.
-func explain(p verification.Problem, retained bool) (Level, string) {
+func explain(p verification.Problem, retained bool) (migration.Level, string) {
 	if p.Acknowledged && !retained {
-		return Note, "Pulsar does not send messages that are for other clusters or come from them. " +
+		return migration.Note, "Pulsar does not send messages that are for other clusters or come from them. " +
 			"All its subscriptions are done with these."
 	}
 	switch p.Kind {
 	case verification.NotReplicated:
-		return Gap, "Geminga lacks messages that their producer has kept from replication. Let their consumers finish on Pulsar."
+		return migration.Gap, "Geminga lacks messages that their producer has kept from replication. Let their consumers finish on Pulsar."
 	case verification.FromElsewhere:
-		return Gap, "Geminga lacks messages that Pulsar has got from another cluster, and does not pass on. " +
+		return migration.Gap, "Geminga lacks messages that Pulsar has got from another cluster, and does not pass on. " +
 			"Let their consumers finish on Pulsar."
 	case verification.Changed:
-		return Gap, "Messages differ between Pulsar and Geminga."
+		return migration.Gap, "Messages differ between Pulsar and Geminga."
 	case verification.OtherSchema:
-		return Gap, "Messages have another schema on Geminga than on Pulsar."
+		return migration.Gap, "Messages have another schema on Geminga than on Pulsar."
 	case verification.TooLarge:
-		return Gap, "Messages are larger than Geminga's maxMessageSize, so Java consumers there would discard them."
+		return migration.Gap, "Messages are larger than Geminga's maxMessageSize, so Java consumers there would discard them."
 	case verification.Passed:
-		return Gap, "A subscription on Geminga is past messages that wait on Pulsar, and no consumer has acknowledged them. " +
+		return migration.Gap, "A subscription on Geminga is past messages that wait on Pulsar, and no consumer has acknowledged them. " +
 			"Run copy. If that does not help, reset it on Geminga, or skip them on Pulsar too."
 	}
-	return Gap, "Geminga lacks messages that Pulsar has."
+	return migration.Gap, "Geminga lacks messages that Pulsar has."
 }
 
 // describe names the first entry of a problem.

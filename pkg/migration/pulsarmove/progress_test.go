@@ -8,8 +8,9 @@ import (
 	"testing"
 
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/migration"
 	"geminga/pkg/migration/verification"
+	"geminga/pkg/remote/adminclient"
 )
 
 var testNames = clusterNames{"old", "new"}
@@ -62,7 +63,7 @@ func withProblem(kind verification.Kind, acknowledged bool) *compared {
 }
 
 // wantFinding takes the beginning of "level: text (subjects)", or "" for no finding at all.
-func wantFinding(t *testing.T, name string, found Findings, want string) {
+func wantFinding(t *testing.T, name string, found migration.Findings, want string) {
 	t.Helper()
 	for _, f := range found {
 		if want != "" && strings.HasPrefix(fmt.Sprint(f.Level, ": ", f), want) {

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/migration/verification"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/migration/verification"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -32,15 +32,13 @@ type emptyLog struct{}
 func (emptyLog) Next(context.Context) (*verification.Entry, error) { return nil, nil }
 
 // openLog begins to read a partition, or its compacted view, behind a position.
-func (j *Job) openLog(
-	ctx context.Context, c *cluster, name naming.TopicName, after adminclient.Position, compacted bool,
-) (log, error) {
+func (c *cluster) openLog(ctx context.Context, name naming.TopicName, after adminclient.Position, compacted bool) (log, error) {
 	brokers, err := c.brokers(ctx, name)
 	if err != nil {
 		return log{}, err
 	}
 	reader, err := verification.Open(ctx, brokers, verification.ReaderOptions{
-		Topic: name, Subscription: holdName, After: after, Compacted: compacted, Patience: j.opts.Patience,
+		Topic: name, Subscription: holdName, After: after, Compacted: compacted, Patience: c.readTimeout,
 	})
 	return log{reader, c}, c.failed("its brokers", err)
 }
@@ -53,11 +51,11 @@ type reading struct {
 	visit     func(*client.Entry) (more bool, _ error)
 }
 
-func (j *Job) read(ctx context.Context, c *cluster, r reading) error {
+func (c *cluster) read(ctx context.Context, r reading) error {
 	if r.entries <= 0 {
 		return nil
 	}
-	l, err := j.openLog(ctx, c, r.name, adminclient.Earliest, r.compacted)
+	l, err := c.openLog(ctx, r.name, adminclient.Earliest, r.compacted)
 	if err != nil {
 		return err
 	}
@@ -85,7 +83,7 @@ func isRefusedByPolicy(err error) bool {
 
 // compareRefused compares the partitions again that have refused a reader. It lifts the limits of one topic at a time, and only
 // for as long as that is read.
-func (j *Job) compareRefused(ctx context.Context, parts []*partition) error {
+func (vf *verifier) compareRefused(ctx context.Context, parts []*partition) error {
 	var topics []*topic
 	for _, p := range parts {
 		if p.compared.refused && !slices.Contains(topics, p.topic) {
@@ -94,7 +92,7 @@ func (j *Job) compareRefused(ctx context.Context, parts []*partition) error {
 	}
 	for _, t := range topics {
 		refused := those(t.parts, func(p *partition) bool { return p.compared != nil && p.compared.refused })
-		err := j.withReadersAdmitted(ctx, t, func() error { return j.compareAll(ctx, refused) })
+		err := vf.policies.withReadersAdmitted(ctx, t, func() error { return vf.compareAll(ctx, refused) })
 		for _, p := range refused {
 			if adminclient.StatusOf(err) != 0 { // a broker without topic policies
 				p.compared.err = errors.Join(p.compared.err, err)
@@ -109,26 +107,26 @@ func (j *Job) compareRefused(ctx context.Context, parts []*partition) error {
 }
 
 // withReadersAdmitted also undoes what an interrupted run has left.
-func (j *Job) withReadersAdmitted(ctx context.Context, t *topic, read func() error) (err error) {
+func (pe *policyEditor) withReadersAdmitted(ctx context.Context, t *topic, read func() error) (err error) {
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
 		defer cancel()
-		err = errors.Join(err, j.undo(ctx, kindReader, func(r record) bool { return r.Owner == t.namespace.String() }))
+		err = errors.Join(err, pe.linker.undo(ctx, kindReader, func(r record) bool { return r.Owner == t.namespace.String() }))
 	}()
-	for _, c := range []*cluster{j.pulsar, j.geminga} {
+	for _, c := range []*cluster{pe.pulsar, pe.geminga} {
 		for field, byDefault := range readerLimits(c.settings) {
-			if err := j.admitReader(ctx, c, t, policyOf(field), byDefault); err != nil {
+			if err := pe.admitReader(ctx, c, t, policyOf(field), byDefault); err != nil {
 				return err
 			}
 		}
 	}
-	if err := j.Pause(ctx); err != nil {
+	if err := pe.pause(ctx); err != nil {
 		return err
 	}
 	return read()
 }
 
-func (j *Job) admitReader(ctx context.Context, c *cluster, t *topic, p *policy, byDefault policyValue) error {
+func (pe *policyEditor) admitReader(ctx context.Context, c *cluster, t *topic, p *policy, byDefault policyValue) error {
 	inForce, err := c.policyInForce(ctx, p, t.Name, byDefault)
 	o := override{at: p.at(t.scope()), now: admittingReader(p.field, inForce)}
 	if err != nil || o.now == unset {
@@ -138,7 +136,7 @@ func (j *Job) admitReader(ctx context.Context, c *cluster, t *topic, p *policy, 
 	if err != nil {
 		return err
 	}
-	return j.override(ctx, c, kindReader, t.namespace.String(), o)
+	return pe.override(ctx, c, kindReader, t.namespace.String(), o)
 }
 
 // policyInForce asks the topic, then its namespace.

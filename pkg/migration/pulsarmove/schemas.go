@@ -19,14 +19,14 @@ import (
 )
 
 // copySchemas suspends the topic's strategy if it must: the versions may have been added under another.
-func (j *Job) copySchemas(ctx context.Context, t *topic) error {
+func (cp *copier) copySchemas(ctx context.Context, t *topic) error {
 	oldestFirst := slices.SortedFunc(slices.Values(t.schemas), func(a, b adminclient.Schema) int {
 		return cmp.Compare(a.Version, b.Version)
 	})
 	addAll := func() error {
 		for _, s := range oldestFirst {
-			if _, err := j.geminga.AddSchema(ctx, t.Name, s); err != nil {
-				return j.geminga.failed(fmt.Sprint("version ", s.Version, " of the schema of ", t.Name), err)
+			if _, err := cp.geminga.AddSchema(ctx, t.Name, s); err != nil {
+				return cp.geminga.failed(fmt.Sprint("version ", s.Version, " of the schema of ", t.Name), err)
 			}
 		}
 		return nil
@@ -35,31 +35,31 @@ func (j *Job) copySchemas(ctx context.Context, t *topic) error {
 	suspended := override{at: strategy.at(t.scope()), now: valueOf("ALWAYS_COMPATIBLE")}
 	err := addAll()
 	if adminclient.StatusOf(err) == http.StatusConflict {
-		suspended.before, err = j.geminga.readPolicy(ctx, strategy, suspended.at)
+		suspended.before, err = cp.geminga.readPolicy(ctx, strategy, suspended.at)
 		if err != nil {
 			return err
 		}
-		if err := j.override(ctx, j.geminga, kindPolicy, namespace, suspended); err != nil {
+		if err := cp.policies.override(ctx, cp.geminga, kindPolicy, namespace, suspended); err != nil {
 			return err
 		}
-		err = j.persist(ctx, http.StatusConflict, addAll)
+		err = cp.retryOn(ctx, http.StatusConflict, addAll)
 	}
 	if err != nil {
 		return err
 	}
-	return j.restore(ctx, j.geminga, kindPolicy, namespace, suspended.at)
+	return cp.policies.restore(ctx, cp.geminga, kindPolicy, namespace, suspended.at)
 }
 
 // sameSchema is true also where Pulsar has deleted its version, so that consumers there cannot read the message either.
-func (j *Job) sameSchema(ctx context.Context, name naming.TopicName, source, target int64) (bool, error) {
+func (vf *verifier) sameSchema(ctx context.Context, name naming.TopicName, source, target int64) (bool, error) {
 	if source == client.NoSchema && target == client.NoSchema {
 		return true, nil
 	}
-	from, err := j.pulsar.schemaOf(ctx, name, source)
+	from, err := vf.pulsar.schemaOf(ctx, name, source)
 	if err != nil || from == nil && source != client.NoSchema {
 		return true, err
 	}
-	to, err := j.geminga.schemaOf(ctx, name, target)
+	to, err := vf.geminga.schemaOf(ctx, name, target)
 	return equalSchemas(from, to), err
 }
 

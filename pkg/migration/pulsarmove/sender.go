@@ -15,7 +15,7 @@ import (
 // sender writes entries to a partition on Geminga as Pulsar's replicator would, with their positions on Pulsar. So Geminga drops
 // those that an interrupted run has sent already, and the positions of subscriptions cover them.
 type sender struct {
-	job     *Job
+	*env
 	name    naming.TopicName
 	pipe    *client.Pipe
 	schemas map[int64][]byte // Geminga's versions, by Pulsar's
@@ -26,20 +26,19 @@ type sender struct {
 }
 
 func (s *sender) open(ctx context.Context) (err error) {
-	j := s.job
-	brokers, err := j.geminga.brokers(ctx, s.name)
+	brokers, err := s.geminga.brokers(ctx, s.name)
 	if err != nil {
 		return err
 	}
 	s.pipe, err = brokers.OpenPipe(ctx, client.PipeOptions{
-		Topic: s.name, Name: naming.ReplicatorProducer(j.pulsar.name, j.geminga.name), Writable: s.wake,
+		Topic: s.name, Name: naming.ReplicatorProducer(s.pulsar.name, s.geminga.name), Writable: s.wake,
 		Ended: func(err error) { s.ended <- err },
 		Receipt: func(client.Receipt) {
 			s.unconfirmed.Add(-1)
 			s.wake()
 		},
 	})
-	return j.geminga.failed("its brokers", err)
+	return s.geminga.failed("its brokers", err)
 }
 
 func (s *sender) close() {
@@ -60,9 +59,9 @@ func (s *sender) await(ctx context.Context, done func() bool) error {
 		select {
 		case <-s.changed:
 		case err := <-s.ended:
-			return s.job.geminga.failed("its brokers", err)
-		case <-time.After(s.job.opts.Patience):
-			return s.job.geminga.failed("its brokers", fmt.Errorf("%w: no receipt comes", client.ErrTimeout))
+			return s.geminga.failed("its brokers", err)
+		case <-time.After(s.opts.Patience):
+			return s.geminga.failed("its brokers", fmt.Errorf("%w: no receipt comes", client.ErrTimeout))
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -76,7 +75,7 @@ func (s *sender) send(ctx context.Context, e *client.Entry) (err error) {
 			return err
 		}
 	}
-	c := entrycopy.Changes{From: s.job.pulsar.name, Ledger: e.Position.Ledger, Entry: e.Position.Entry}
+	c := entrycopy.Changes{From: s.pulsar.name, Ledger: e.Position.Ledger, Entry: e.Position.Entry}
 	if version := e.Metadata.SchemaVersion; len(version) == 8 {
 		c.SchemaVersion, err = s.translate(ctx, int64(binary.BigEndian.Uint64(version)))
 		if err != nil {
@@ -92,19 +91,19 @@ func (s *sender) send(ctx context.Context, e *client.Entry) (err error) {
 }
 
 // translate returns Geminga's version of one of Pulsar's schemas; nil if that has been deleted.
-func (s *sender) translate(ctx context.Context, version int64) (there []byte, _ error) {
-	if there, known := s.schemas[version]; known || version < 0 {
-		return there, nil
+func (s *sender) translate(ctx context.Context, version int64) (target []byte, _ error) {
+	if target, known := s.schemas[version]; known || version < 0 {
+		return target, nil
 	}
-	schema, err := s.job.pulsar.schemaOf(ctx, s.name, version)
+	schema, err := s.pulsar.schemaOf(ctx, s.name, version)
 	if err != nil {
 		return nil, err
 	}
 	if schema != nil {
-		if there, err = s.pipe.RegisterSchema(ctx, schema); err != nil {
-			return nil, s.job.geminga.failed(fmt.Sprint("version ", version, " of the schema"), err)
+		if target, err = s.pipe.RegisterSchema(ctx, schema); err != nil {
+			return nil, s.geminga.failed(fmt.Sprint("version ", version, " of the schema"), err)
 		}
 	}
-	s.schemas[version] = there
-	return there, nil
+	s.schemas[version] = target
+	return target, nil
 }

@@ -9,23 +9,23 @@ import (
 )
 
 // copySubscriptions creates them at the start, and acknowledges what they have acknowledged on Pulsar and has arrived.
-func (j *Job) copySubscriptions(ctx context.Context, p *partition) error {
+func (cp *copier) copySubscriptions(ctx context.Context, p *partition) error {
 	if !p.name.IsPersistent() || !p.from.exists {
 		return nil
 	}
 	failed := func(name string, err error) error {
-		return j.geminga.failed(fmt.Sprintf("subscription %q of %s", name, p.name), err)
+		return cp.geminga.failed(fmt.Sprintf("subscription %q of %s", name, p.name), err)
 	}
 	for _, name := range p.from.durable() {
 		if _, exists := p.to.Subscriptions[name]; exists {
 			continue
 		}
-		err := j.geminga.CreateSubscriptionAtStart(ctx, p.name, name, p.from.Subscriptions[name].Properties)
+		err := cp.geminga.CreateSubscriptionAtStart(ctx, p.name, name, p.from.Subscriptions[name].Properties)
 		if err := unless(http.StatusConflict, err); err != nil {
 			return failed(name, err)
 		}
 	}
-	if err := j.beginMove(ctx, p); err != nil {
+	if err := cp.beginMove(ctx, p); err != nil {
 		return err
 	}
 	for _, name := range p.from.durable() {
@@ -33,9 +33,9 @@ func (j *Job) copySubscriptions(ctx context.Context, p *partition) error {
 		if !needed {
 			continue
 		}
-		to.Cluster = j.pulsar.name
-		err := j.persist(ctx, http.StatusServiceUnavailable, func() error {
-			_, err := j.geminga.AcknowledgeReplicated(ctx, p.name, name, to)
+		to.Cluster = cp.pulsar.name
+		err := cp.retryOn(ctx, http.StatusServiceUnavailable, func() error {
+			_, err := cp.geminga.AcknowledgeReplicated(ctx, p.name, name, to)
 			return err
 		})
 		if err != nil {
@@ -46,15 +46,15 @@ func (j *Job) copySubscriptions(ctx context.Context, p *partition) error {
 }
 
 // beginMove tells Geminga of the move, unless its broker is too old for that. The comparison then finds no record.
-func (j *Job) beginMove(ctx context.Context, p *partition) error {
+func (cp *copier) beginMove(ctx context.Context, p *partition) error {
 	if !p.needsBeginMove() {
 		return nil
 	}
-	move, err := j.geminga.BeginMove(ctx, p.name, j.pulsar.name, p.from.internal.Last)
+	move, err := cp.geminga.BeginMove(ctx, p.name, cp.pulsar.name, p.from.internal.Last)
 	if err == nil {
 		p.to.replicator.Move = &move
 	}
-	return j.geminga.failed(p.name, unlessNoRoute(err))
+	return cp.geminga.failed(p.name, unlessNoRoute(err))
 }
 
 // needsBeginMove is true again while entries are behind that a policy on Geminga could refuse.
@@ -82,9 +82,9 @@ func (p *partition) carryOf(subscription string) (_ adminclient.Carry, needed bo
 }
 
 // endMoves makes Geminga forget what it has noted of partitions.
-func (j *Job) endMoves(ctx context.Context, parts []*partition) error {
+func (fi *finisher) endMoves(ctx context.Context, parts []*partition) error {
 	noted := those(parts, func(p *partition) bool { return p.to.replicator.Move != nil })
-	return each(ctx, j, "Releasing partitions", noted, func(ctx context.Context, p *partition) error {
-		return j.geminga.failed(p.name, unlessNoRoute(j.geminga.EndMove(ctx, p.name, j.pulsar.name)))
+	return each(ctx, fi.activity, "Releasing partitions", noted, func(ctx context.Context, p *partition) error {
+		return fi.geminga.failed(p.name, unlessNoRoute(fi.geminga.EndMove(ctx, p.name, fi.pulsar.name)))
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/migration"
 	"geminga/pkg/remote/adminclient"
 )
 
@@ -23,43 +24,49 @@ func inState(wanted func(state) bool) selection {
 	return selection{wanted: func(_ string, s state) bool { return wanted(s) }}
 }
 
-func (j *Job) survey(ctx context.Context, which selection) (*survey, error) {
-	if err := j.journal.load(ctx); err != nil {
+// surveyor reads the state of both clusters. It changes nothing.
+type surveyor struct {
+	*env
+	events *policyEventReader
+}
+
+func (sv *surveyor) survey(ctx context.Context, which selection) (*survey, error) {
+	if err := sv.journal.load(ctx); err != nil {
 		return nil, err
 	}
-	names, err := j.chosen(ctx)
+	names, err := sv.chosen(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s := &survey{}
 	for _, text := range names {
-		state := j.journal.state(text)
+		state := sv.journal.state(text)
 		if name, err := naming.ParseNamespaceName(text); err != nil || name.Cluster != "" {
-			s.findings.Add(Note, "A namespace with a cluster in its name is left out.", text)
+			s.findings.Add(migration.Note, "A namespace with a cluster in its name is left out.", text)
 		} else if which.wanted(text, state) {
 			s.namespaces = append(s.namespaces, &namespace{name: name, state: state, lenient: which.lenient})
 		}
 	}
-	if err := each(ctx, j, "Reading namespaces", s.namespaces, j.readNamespace); err != nil {
+	if err := each(ctx, sv.activity, "Reading namespaces", s.namespaces, sv.readNamespace); err != nil {
 		return nil, err
 	}
 	s.namespaces = slices.DeleteFunc(s.namespaces, func(ns *namespace) bool {
-		elsewhere := !slices.Contains(ns.Clusters, j.pulsar.name)
+		elsewhere := !slices.Contains(ns.Clusters, sv.pulsar.name)
 		if elsewhere {
-			s.findings.Add(Note, "A namespace whose replication clusters lack "+j.pulsar.name+" is left out.", ns.String())
+			s.findings.Add(migration.Note, "A namespace whose replication clusters lack "+sv.pulsar.name+" is left out.", ns.String())
 		}
 		return elsewhere
 	})
-	if err := eachTopic(ctx, j, "Reading topics", topicsOf(s.namespaces...), j.readPartitions); err != nil {
+	if err := eachTopic(ctx, sv.activity, "Reading topics", topicsOf(s.namespaces...), sv.readPartitions); err != nil {
 		return nil, err
 	}
 	for _, ns := range s.namespaces {
 		ns.topics = slices.DeleteFunc(ns.topics, func(t *topic) bool { return t.Partitions == absent })
 	}
 	if which.onlyGeminga {
-		return s, each(ctx, j, "Reading partitions", partitionsOf(s.namespaces...), j.lookAtGeminga)
+		return s, each(ctx, sv.activity, "Reading partitions", partitionsOf(s.namespaces...), sv.lookAtGeminga)
 	}
-	return s, j.lookAt(ctx, partitionsOf(s.namespaces...))
+	return s, sv.lookAt(ctx, partitionsOf(s.namespaces...))
 }
 
 // tolerates reports an error that a broker has with one topic, and after which the others can still be read.
@@ -69,8 +76,8 @@ func (ns *namespace) tolerates(err error) bool {
 }
 
 // eachTopic is each for reading.
-func eachTopic(ctx context.Context, j *Job, what string, topics []*topic, read func(context.Context, *topic) error) error {
-	return each(ctx, j, what, topics, func(ctx context.Context, t *topic) error {
+func eachTopic(ctx context.Context, activity *migration.Activity, what string, topics []*topic, read func(context.Context, *topic) error) error {
+	return each(ctx, activity, what, topics, func(ctx context.Context, t *topic) error {
 		err := read(ctx, t)
 		if t.namespace.tolerates(err) {
 			t.unreadable = err
@@ -81,26 +88,26 @@ func eachTopic(ctx context.Context, j *Job, what string, topics []*topic, read f
 }
 
 // chosen lists the namespaces that Options.Only names. Those in which Pulsar keeps its own state are never moved.
-func (j *Job) chosen(ctx context.Context) (names []string, _ error) {
-	tenants, err := j.pulsar.Tenants(ctx)
+func (sv *surveyor) chosen(ctx context.Context) (names []string, _ error) {
+	tenants, err := sv.pulsar.Tenants(ctx)
 	if err != nil {
-		return nil, j.pulsar.failed("tenants", err)
+		return nil, sv.pulsar.failed("tenants", err)
 	}
 	for _, tenant := range tenants {
 		below := func(only string) bool { return strings.HasPrefix(only, tenant+"/") }
-		if !covers(j.opts.Only, tenant) && !slices.ContainsFunc(j.opts.Only, below) {
+		if !covers(sv.opts.Only, tenant) && !slices.ContainsFunc(sv.opts.Only, below) {
 			continue
 		}
-		all, err := j.pulsar.Namespaces(ctx, tenant)
+		all, err := sv.pulsar.Namespaces(ctx, tenant)
 		if err != nil {
-			return nil, j.pulsar.failed("tenant "+tenant, err)
+			return nil, sv.pulsar.failed("tenant "+tenant, err)
 		}
 		names = append(names, those(all, func(name string) bool {
-			return covers(j.opts.Only, name) && !slices.Contains([]string{"pulsar/system", "public/functions", JournalNamespace}, name)
+			return covers(sv.opts.Only, name) && !slices.Contains([]string{"pulsar/system", "public/functions", JournalNamespace}, name)
 		})...)
 	}
-	for _, only := range j.opts.Only {
-		if !slices.Contains(tenants, only) && !slices.Contains(names, only) && j.journal.state(only) == notCopied {
+	for _, only := range sv.opts.Only {
+		if !slices.Contains(tenants, only) && !slices.Contains(names, only) && sv.journal.state(only) == notCopied {
 			return nil, fmt.Errorf("%w: %s", ErrNoSuch, only)
 		}
 	}
@@ -114,20 +121,20 @@ func covers(only []string, name string) bool {
 	return len(only) == 0 || slices.Contains(only, name) || slices.Contains(only, tenant)
 }
 
-func (j *Job) readNamespace(ctx context.Context, ns *namespace) (err error) {
-	ns.fields, ns.namespacePolicies, err = j.pulsar.namespacePolicies(ctx, ns.name)
-	if err != nil || !slices.Contains(ns.Clusters, j.pulsar.name) {
+func (sv *surveyor) readNamespace(ctx context.Context, ns *namespace) (err error) {
+	ns.fields, ns.namespacePolicies, err = sv.pulsar.namespacePolicies(ctx, ns.name)
+	if err != nil || !slices.Contains(ns.Clusters, sv.pulsar.name) {
 		return err
 	}
-	names, err := j.pulsar.Topics(ctx, ns.name)
+	names, err := sv.pulsar.Topics(ctx, ns.name)
 	if err != nil {
-		return j.pulsar.failed(ns, err)
+		return sv.pulsar.failed(ns, err)
 	}
-	there, err := j.geminga.Topics(ctx, ns.name)
+	onTarget, err := sv.geminga.Topics(ctx, ns.name)
 	if err := unless(http.StatusNotFound, err); err != nil {
-		return j.geminga.failed(ns, err)
+		return sv.geminga.failed(ns, err)
 	}
-	ns.inGeminga = slices.DeleteFunc(there, isSystemTopic)
+	ns.inGeminga = slices.DeleteFunc(onTarget, isSystemTopic)
 	exists := map[naming.TopicName]bool{}
 	for _, name := range ns.inGeminga {
 		exists[name] = true
@@ -142,15 +149,15 @@ func (j *Job) readNamespace(ctx context.Context, ns *namespace) (err error) {
 	return nil
 }
 
-func (j *Job) readPartitions(ctx context.Context, t *topic) (err error) {
+func (sv *surveyor) readPartitions(ctx context.Context, t *topic) (err error) {
 	// Geminga first: partitions that are added meanwhile come to it from Pulsar, and would seem to be too many.
 	if t.inGeminga != absent {
-		t.inGeminga, err = j.geminga.partitions(ctx, t.Name)
+		t.inGeminga, err = sv.geminga.partitions(ctx, t.Name)
 		if err != nil {
 			return err
 		}
 	}
-	t.Partitions, err = j.pulsar.partitions(ctx, t.Name)
+	t.Partitions, err = sv.pulsar.partitions(ctx, t.Name)
 	if err != nil || t.Partitions == absent {
 		return err
 	}
@@ -161,9 +168,9 @@ func (j *Job) readPartitions(ctx context.Context, t *topic) (err error) {
 }
 
 // lookAt reads both sides of partitions.
-func (j *Job) lookAt(ctx context.Context, parts []*partition) error {
-	return each(ctx, j, "Reading partitions", parts, func(ctx context.Context, p *partition) error {
-		err := j.lookAtBoth(ctx, p)
+func (sv *surveyor) lookAt(ctx context.Context, parts []*partition) error {
+	return each(ctx, sv.activity, "Reading partitions", parts, func(ctx context.Context, p *partition) error {
+		err := sv.lookAtBoth(ctx, p)
 		if p.topic.namespace.tolerates(err) {
 			p.unreadable = err
 			return nil
@@ -173,33 +180,33 @@ func (j *Job) lookAt(ctx context.Context, parts []*partition) error {
 }
 
 // lookAtBoth reads Pulsar first, so Geminga's view has all that Pulsar's counts as sent.
-func (j *Job) lookAtBoth(ctx context.Context, p *partition) error {
-	now, err := j.pulsar.look(ctx, p.name, j.geminga)
+func (sv *surveyor) lookAtBoth(ctx context.Context, p *partition) error {
+	now, err := sv.pulsar.look(ctx, p.name, sv.geminga)
 	if err != nil {
 		return err
 	}
 	p.setSource(now)
-	return j.lookAtGeminga(ctx, p)
+	return sv.lookAtGeminga(ctx, p)
 }
 
-func (j *Job) lookAtGeminga(ctx context.Context, p *partition) (err error) {
+func (sv *surveyor) lookAtGeminga(ctx context.Context, p *partition) (err error) {
 	if p.mayBeOnGeminga() {
-		p.to, err = j.geminga.look(ctx, p.name, j.pulsar)
+		p.to, err = sv.geminga.look(ctx, p.name, sv.pulsar)
 	}
 	return err
 }
 
 // awaitAll looks at partitions until pending gives no reason for any. If it waits for a replicator, it also gives its flow.
-func (j *Job) awaitAll(ctx context.Context, parts []*partition, pending func(*partition) (reason string, _ *flow)) error {
-	return j.await(ctx, func() (delays []delay, _ error) {
-		if err := j.lookAt(ctx, parts); err != nil {
+func (sv *surveyor) awaitAll(ctx context.Context, parts []*partition, pending func(*partition) (reason string, _ *flow)) error {
+	return sv.await(ctx, func() (delays []delay, _ error) {
+		if err := sv.lookAt(ctx, parts); err != nil {
 			return nil, err
 		}
 		var left []*partition
 		for _, p := range parts {
 			if reason, flow := pending(p); reason != "" {
 				left = append(left, p)
-				delays = append(delays, delay{subject: p.name.String(), reason: reason, flow: flow})
+				delays = append(delays, delay{Subject: p.name.String(), Reason: reason, Flow: flow})
 			}
 		}
 		parts = left

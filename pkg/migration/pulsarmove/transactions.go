@@ -26,14 +26,14 @@ func (t openTransaction) String() string {
 }
 
 // findTransactions notes which transactions hold partitions of Pulsar's back.
-func (j *Job) findTransactions(ctx context.Context, parts []*partition) error {
-	all := sync.OnceValue(func() []openTransaction { return j.pulsar.openTransactions(ctx) })
-	return each(ctx, j, "Looking for open transactions", parts, func(ctx context.Context, p *partition) error {
+func (sv *surveyor) findTransactions(ctx context.Context, parts []*partition) error {
+	all := sync.OnceValue(func() []openTransaction { return sv.pulsar.openTransactions(ctx) })
+	return each(ctx, sv.activity, "Looking for open transactions", parts, func(ctx context.Context, p *partition) error {
 		p.heldBy = nil
 		if p.from.internal.Entries == 0 {
 			return nil
 		}
-		open, err := j.pulsar.transactionsIn(ctx, p.name)
+		open, err := sv.pulsar.transactionsIn(ctx, p.name)
 		if open > 0 {
 			p.heldBy = holdersOf(p.name, all())
 		}

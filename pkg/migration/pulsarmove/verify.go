@@ -7,9 +7,10 @@ import (
 	"sync/atomic"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/migration"
+	"geminga/pkg/migration/verification"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/migration/verification"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -20,9 +21,9 @@ type Report struct {
 	Namespaces []Compared `json:"namespaces"`
 	Total      Compared   `json:"total"`
 	// Complete says that Geminga has all that Pulsar had when the comparison began, and that no subscription has lost any of it.
-	Complete bool      `json:"complete"`
-	Findings Findings  `json:"findings"`
-	Problems []Problem `json:"problems"`
+	Complete bool               `json:"complete"`
+	Findings migration.Findings `json:"findings"`
+	Problems []Problem          `json:"problems"`
 }
 
 // Compared counts what has been read from Pulsar, of a namespace or of all.
@@ -52,25 +53,21 @@ type compared struct {
 	retained bool // Pulsar keeps acknowledged messages on purpose
 }
 
-// Verify reads the logs of both sides, and compares them. If it is interrupted, the next run goes on where it has stopped.
-func (j *Job) Verify(ctx context.Context) (Report, error) {
-	s, err := j.surveyMove(ctx)
-	if err == nil {
-		err = j.verify(ctx, comparableIn(s.namespaces))
-	}
-	if err != nil {
-		return Report{}, err
-	}
-	return reportOf(s, j.names()), nil
+// verifier compares the logs of both clusters.
+type verifier struct {
+	*env
+	policies *policyEditor
+
+	checkpoints *checkpoints
 }
 
 // verify is compareAll with checkpoints that outlast the job, and with the policies lifted that refuse its readers.
-func (j *Job) verify(ctx context.Context, parts []*partition) error {
-	return j.withStoredCheckpoints(ctx, func() error {
-		if err := j.compareAll(ctx, parts); err != nil {
+func (vf *verifier) verify(ctx context.Context, parts []*partition) error {
+	return vf.withStoredCheckpoints(ctx, func() error {
+		if err := vf.compareAll(ctx, parts); err != nil {
 			return err
 		}
-		return j.compareRefused(ctx, parts)
+		return vf.compareRefused(ctx, parts)
 	})
 }
 
@@ -109,12 +106,12 @@ func (c *Compared) add(p *partition) {
 }
 
 // compareAll sets partition.compared. It fails only when ctx ends.
-func (j *Job) compareAll(ctx context.Context, parts []*partition) error {
-	s := &step{what: "Comparing entries"}
+func (vf *verifier) compareAll(ctx context.Context, parts []*partition) error {
+	var total int64
 	for _, p := range parts {
-		s.all += p.from.internal.Entries + max(0, p.from.internal.Compacted.Entries)
+		total += p.from.internal.Entries + max(0, p.from.internal.Compacted.Entries)
 	}
-	j.step.Store(s)
+	done := vf.activity.Begin("Comparing entries", total)
 	var unreachable atomic.Pointer[compared] // so that a thousand partitions do not each wait for it
 	return atOnce(ctx, parts, func(ctx context.Context, p *partition) error {
 		p.compared = unreachable.Load()
@@ -122,7 +119,7 @@ func (j *Job) compareAll(ctx context.Context, parts []*partition) error {
 			return nil
 		}
 		c := &compared{}
-		c.err = j.compare(ctx, p, c, &s.done)
+		c.err = vf.compare(ctx, p, c, done)
 		c.refused = isRefusedByPolicy(c.err)
 		if errors.Is(c.err, client.ErrUnreachable) {
 			unreachable.Store(&compared{err: c.err})
@@ -133,38 +130,38 @@ func (j *Job) compareAll(ctx context.Context, parts []*partition) error {
 }
 
 // compare reads Geminga's positions before Pulsar's, so that a copy which runs meanwhile cannot put them ahead.
-func (j *Job) compare(ctx context.Context, p *partition, c *compared, done *atomic.Int64) error {
-	to, err := j.geminga.look(ctx, p.name, j.pulsar)
+func (vf *verifier) compare(ctx context.Context, p *partition, c *compared, done *atomic.Int64) error {
+	to, err := vf.geminga.look(ctx, p.name, vf.pulsar)
 	if err != nil {
 		return err
 	}
-	from, err := j.pulsar.look(ctx, p.name, j.geminga)
+	from, err := vf.pulsar.look(ctx, p.name, vf.geminga)
 	if err != nil || from.internal.Entries == 0 && !from.compacted() {
 		c.last = from.internal.Last
 		return err
 	}
-	run := verification.Comparison{Partition: comparisonOf(&from, &to, j.names())}
-	if most := j.geminga.settings.number("maxMessageSize"); most < j.pulsar.settings.number("maxMessageSize") {
+	run := verification.Comparison{Partition: comparisonOf(&from, &to, vf.names())}
+	if most := vf.geminga.settings.number("maxMessageSize"); most < vf.pulsar.settings.number("maxMessageSize") {
 		run.MaxBody = int(most)
 	}
-	run.From = j.checkpoints.find(p.name, &run.Partition)
+	run.From = vf.checkpoints.find(p.name, &run.Partition)
 	c.resumed = run.From.Result.Entries
 	done.Add(c.resumed)
 	run.SameSchema = func(ctx context.Context, source, target int64) (bool, error) {
-		return j.sameSchema(ctx, p.name, source, target)
+		return vf.sameSchema(ctx, p.name, source, target)
 	}
 	run.Progress = func(entries int64, reached *verification.Checkpoint) {
 		done.Add(entries)
-		j.checkpoints.note(p.name, reached)
+		vf.checkpoints.note(p.name, reached)
 	}
-	c.Result, err = j.run(ctx, p.name, &run, from.compacted())
+	c.Result, err = vf.run(ctx, p.name, &run, from.compacted())
 	if err != nil {
 		return err
 	}
 	if !run.Through.Before(from.internal.Last) {
 		c.last = from.internal.Last
 	}
-	return j.weigh(ctx, p.name, c)
+	return vf.weigh(ctx, p.name, c)
 }
 
 // comparisonOf takes the views of both sides.
@@ -195,24 +192,24 @@ func comparisonOf(from, to *view, names clusterNames) verification.Partition {
 }
 
 // run opens Pulsar's log first, so Geminga's ends at a later moment.
-func (j *Job) run(
+func (vf *verifier) run(
 	ctx context.Context, name naming.TopicName, c *verification.Comparison, compacted bool,
 ) (none verification.Result, _ error) {
-	source, err := j.openLog(ctx, j.pulsar, name, c.From.Source, false)
+	source, err := vf.pulsar.openLog(ctx, name, c.From.Source, false)
 	if err != nil {
 		return none, err
 	}
 	defer source.Close(ctx)
 	c.SourceLog, c.TargetLog = source, emptyLog{}
 	if compacted {
-		view, err := j.openLog(ctx, j.pulsar, name, c.From.Source, true)
+		view, err := vf.pulsar.openLog(ctx, name, c.From.Source, true)
 		if err != nil {
 			return none, err
 		}
 		defer view.Close(ctx)
 		c.SourceLog = verification.WithCompacted(source, view)
 	}
-	target, err := j.openLog(ctx, j.geminga, name, c.From.Target, false)
+	target, err := vf.geminga.openLog(ctx, name, c.From.Target, false)
 	if client.HasCode(err, pulsarpb.ServerError_TopicNotFound) {
 		return c.Run(ctx)
 	}
@@ -225,9 +222,9 @@ func (j *Job) run(
 }
 
 // weigh asks for what decides how much the problems matter.
-func (j *Job) weigh(ctx context.Context, name naming.TopicName, c *compared) error {
+func (vf *verifier) weigh(ctx context.Context, name naming.TopicName, c *compared) error {
 	if slices.ContainsFunc(c.Problems, func(p verification.Problem) bool { return p.Kind == verification.Missing }) {
-		open, err := j.geminga.transactionsIn(ctx, name)
+		open, err := vf.geminga.transactionsIn(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -235,7 +232,7 @@ func (j *Job) weigh(ctx context.Context, name naming.TopicName, c *compared) err
 	}
 	if slices.ContainsFunc(c.Problems, func(p verification.Problem) bool { return p.Acknowledged }) {
 		p := policyOf(retentionField)
-		inForce, err := j.pulsar.policyInForce(ctx, p, name.Partitioned(), p.byDefault(j.pulsar.settings))
+		inForce, err := vf.pulsar.policyInForce(ctx, p, name.Partitioned(), p.byDefault(vf.pulsar.settings))
 		c.retained = decoded[retention](inForce).keepsAnything()
 		return err
 	}

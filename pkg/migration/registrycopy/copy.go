@@ -27,19 +27,19 @@ type Difference struct {
 
 // Compare reads both registries.
 func Compare(ctx context.Context, from, to *Registry) (*Difference, error) {
-	there, targetErr := to.versions(ctx)
-	here, sourceErr := from.versions(ctx)
-	d := &Difference{Versions: len(here), from: from, to: to}
+	target, targetErr := to.versions(ctx)
+	source, sourceErr := from.versions(ctx)
+	d := &Difference{Versions: len(source), from: from, to: to}
 	if err := cmp.Or(targetErr, sourceErr, from.getIfSet(ctx, "/contexts", &d.Contexts)); err != nil {
 		return nil, err
 	}
 	d.Contexts = slices.DeleteFunc(d.Contexts, func(name string) bool { return name == "." })
 	byID, subjects := map[int]version{}, map[string]bool{"": true}
-	for _, v := range there {
+	for _, v := range target {
 		byID[v.ID] = v
 	}
-	for _, v := range inOrder(here) {
-		d.compare(v, there, byID)
+	for _, v := range inOrder(source) {
+		d.compare(v, target, byID)
 		if !v.deleted {
 			subjects[v.Subject] = true
 		}
@@ -47,8 +47,8 @@ func Compare(ctx context.Context, from, to *Registry) (*Difference, error) {
 	return d, d.compareConfigs(ctx, slices.Sorted(maps.Keys(subjects)))
 }
 
-func (d *Difference) compare(v version, there map[key]version, byID map[int]version) {
-	copied, isCopied := there[v.key]
+func (d *Difference) compare(v version, target map[key]version, byID map[int]version) {
+	copied, isCopied := target[v.key]
 	holder, isTaken := byID[v.ID]
 	switch {
 	case isCopied && copied.ID != v.ID, isTaken && !sameSchema(holder, v):
@@ -67,12 +67,12 @@ func sameSchema(a, b version) bool {
 }
 
 func (d *Difference) compareConfigs(ctx context.Context, subjects []string) error {
-	here, sourceErr := d.from.configs(ctx, subjects)
-	there, targetErr := d.to.configs(ctx, subjects)
+	source, sourceErr := d.from.configs(ctx, subjects)
+	target, targetErr := d.to.configs(ctx, subjects)
 	d.configs = map[string]rules{}
 	for i, subject := range subjects {
-		wanted, others := here[i].split()
-		if actual, _ := there[i].split(); wanted != (rules{}) && wanted != actual {
+		wanted, others := source[i].split()
+		if actual, _ := target[i].split(); wanted != (rules{}) && wanted != actual {
 			d.configs[subject] = wanted
 		}
 		for _, name := range others {

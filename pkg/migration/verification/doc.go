@@ -1,5 +1,5 @@
 // Package verification proves that one cluster has a partition of another: it reads both logs, and compares them entry by entry.
-// The cluster that is left is the source, and the other the target. Package migration decides what is compared, and when.
+// The cluster that is left is the source, and the other the target. Package pulsarmove decides what is compared, and when.
 //
 //	Comparison    walks both logs once                              compare.go
 //	fingerprint   an entry's identity and checksum                  fingerprint.go, batch.go

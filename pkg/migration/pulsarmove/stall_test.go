@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"geminga/pkg/migration"
 )
 
 // sending is a partition whose replicator has sent its entries up to one, and has the rest up to last as its backlog.
 func sending(name string, sent, last int) delay {
-	return delay{subject: name, reason: onTheirWay, flow: &flow{at(7, int64(sent)), at(7, int64(last)), int64(last - sent)}}
+	return delay{Subject: name, Reason: onTheirWay, Flow: &flow{Sent: at(7, int64(sent)), Last: at(7, int64(last)), Backlog: int64(last - sent)}}
 }
 
 // busy is a partition that is a moment behind its producer in one look only.
@@ -43,13 +45,13 @@ func TestWhenAWaitHasStalled(t *testing.T) {
 		}, 0, ""},
 		"partitions take turns": {quick, func(i int) (left []delay) {
 			for n := i / 10; n < looks; n++ {
-				left = append(left, delay{subject: fmt.Sprint(n), reason: "It is not its turn."})
+				left = append(left, delay{Subject: fmt.Sprint(n), Reason: "It is not its turn."})
 			}
 			return left
 		}, 0, ""},
 
 		"a replicator stands": {quick, func(i int) []delay { return []delay{sending("a", 11, 500+i)} },
-			13, "after 2m2s: " + standsStill + " (a: sent up to 7:11 of 7:513, backlog from 489 to 502)"},
+			13, "for 2m2s: " + standsStill + " (a: sent up to 7:11 of 7:513, backlog from 489 to 502)"},
 		"it stands in slow looks": {slow, func(int) []delay { return []delay{sending("a", 11, 500)} }, 2, standsStill},
 		"it stands among busy ones": {quick, func(i int) []delay { return []delay{busy(i), sending("a", 11, 500)} },
 			14, " (a: sent up to 7:11 of 7:500, backlog from 489 to 489)"},
@@ -61,24 +63,24 @@ func TestWhenAWaitHasStalled(t *testing.T) {
 		}, 63, standsStill},
 		"only entries behind a hole are confirmed": {quick, func(i int) []delay {
 			d := sending("a", 11, 500)
-			d.flow.backlog -= int64(i)
+			d.Flow.Backlog -= int64(i)
 			return []delay{d}
 		}, 13, standsStill},
 		"it falls behind": {quick, func(i int) []delay { return []delay{sending("a", i, 500+10*i)} },
 			13, fallsBehind + " (a: sent up to 7:13 of 7:630, backlog from 500 to 617)"},
 		"it comes and goes": {quick, func(i int) []delay {
 			if i%2 == 0 {
-				return []delay{{subject: "a", reason: "It has no replicator."}}
+				return []delay{{Subject: "a", Reason: "It has no replicator."}}
 			}
 			return []delay{sending("a", 11, 500)}
 		}, 13, standsStill},
-		"it waits for something else": {quick, func(int) []delay { return []delay{{subject: "a", reason: "Run copy."}} },
+		"it waits for something else": {quick, func(int) []delay { return []delay{{Subject: "a", Reason: "Run copy."}} },
 			13, "Run copy. (a)"},
 	} {
-		p, now, ends := patience{limit: limit}, time.Unix(0, 0), 0
+		p, now, ends := newStallDetector(limit), time.Unix(0, 0), 0
 		var err error
 		for i := 0; i < looks && err == nil; i++ {
-			err = p.look(now, now.Add(c.takes), c.delays(i))
+			err = p.Observe(now, now.Add(c.takes), c.delays(i))
 			now = now.Add(c.takes + pause)
 			if err != nil {
 				ends = i
@@ -86,27 +88,22 @@ func TestWhenAWaitHasStalled(t *testing.T) {
 		}
 		if ends != c.ends || (err != nil) != (c.ends > 0) {
 			t.Errorf("%s: look %d ends the wait with %v, want look %d", name, ends, err, c.ends)
-		} else if err != nil && (!errors.Is(err, ErrStalled) || !strings.Contains(err.Error(), c.words)) {
+		} else if err != nil && (!errors.Is(err, migration.ErrStalled) || !strings.Contains(err.Error(), c.words)) {
 			t.Errorf("%s: %v, want %q", name, err, c.words)
 		}
 	}
 }
 
-func TestAFailingClusterHasItsOwnPatience(t *testing.T) {
+func TestAnOutageDoesNotCountAsAStall(t *testing.T) {
 	second := func(n int64) time.Time { return time.Unix(n, 0) }
-	p, stands := patience{limit: 100 * time.Second}, []delay{sending("a", 11, 500)}
-	stalled := func(n int64) bool { return p.look(second(n), second(n), stands) != nil }
+	p, stands := newStallDetector(100*time.Second), []delay{sending("a", 11, 500)}
+	stalled := func(n int64) bool { return p.Observe(second(n), second(n), stands) != nil }
 	if stalled(0) || stalled(90) {
 		t.Fatal("it has stalled before the limit")
 	}
-	if !p.outlasts(second(110)) || !p.outlasts(second(200)) {
-		t.Fatal("the time before a failure counts towards it")
-	}
+	p.PollFailed()
 	if stalled(205) || stalled(214) || !stalled(216) {
 		t.Fatal("the time of a failure counts towards a stall, or the time before it does not")
-	}
-	if !p.outlasts(second(300)) || p.outlasts(second(401)) {
-		t.Fatal("a second failure does not get the limit, or gets more")
 	}
 }
 
@@ -134,7 +131,7 @@ func TestWhatAStatusWaitsFor(t *testing.T) {
 			t.Errorf("%s: arrived is %t, and it waits for %+v", name, status.Total.Arrived, status.delays)
 		}
 		for _, d := range status.delays {
-			if !strings.HasPrefix(d.reason, c.reason) || (d.flow != nil) != c.hasFlow {
+			if !strings.HasPrefix(d.Reason, c.reason) || (d.Flow != nil) != c.hasFlow {
 				t.Errorf("%s: %+v", name, d)
 			}
 		}
