@@ -67,7 +67,7 @@ func (r *replicator) disconnectIfIdle(after time.Duration) bool {
 // checkIdle looks at a persistent topic again and again.
 func (t *topicReplicators) checkIdle() {
 	t.idleCheck = t.exec.After(idleAfter, executor.Func(func() {
-		if !t.loaded.Topic.InUse() {
+		if !t.loaded.Topic.Usage().InUse() {
 			for _, r := range t.byCluster {
 				r.exec.PostFunc(func() { r.disconnectIfIdle(idleAfter) })
 			}

@@ -79,7 +79,7 @@ func (m *Messages) ReadEntry(ctx context.Context, name naming.TopicName, ledgerI
 	var verdict txnbuffer.Verdict
 	payload, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func([]byte, error)) {
 		lt.Topic.Finder().ReadEntry(at, func(payload []byte, err error) {
-			readable, verdict = lt.Topic.Readable(at), lt.Topic.Judge(payload, at)
+			readable, verdict = lt.Topic.Transactions().Readable(at), lt.Topic.Transactions().Judge(payload, at)
 			done(bytes.Clone(payload), err)
 		})
 	})
@@ -145,7 +145,7 @@ func (m *Messages) FindInBacklog(ctx context.Context, name naming.TopicName, sub
 				done(p, err)
 				return
 			}
-			lt.Topic.CreateSubscription(subscription, ledger.Earliest, nil, func(err error) {
+			lt.Topic.Subscriptions().Create(subscription, ledger.Earliest, nil, func(err error) {
 				if err != nil {
 					done(p, err)
 					return

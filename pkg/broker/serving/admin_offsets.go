@@ -26,7 +26,7 @@ type OffsetRange struct {
 // OffsetRange returns that of a partition. millis is a time to look for, or nil.
 func (m *Messages) OffsetRange(ctx context.Context, name naming.TopicName, millis *int64) (OffsetRange, error) {
 	o, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func(openedLog, error)) {
-		lt.Topic.InspectOffsets(func(log *offsetlog.Log, err error) { done(openedLog{lt, log}, err) })
+		lt.Topic.Kafka().InspectOffsets(func(log *offsetlog.Log, err error) { done(openedLog{lt, log}, err) })
 	})
 	if err == nil {
 		err = o.topic.topics.owners.Confirm(ctx, o.topic.Bundle)

@@ -61,7 +61,7 @@ func (s *Subscriptions) CreateSubscription(
 			done(fmt.Errorf("%q: %w", subscription, ErrSubscriptionExists))
 			return
 		}
-		lt.Topic.CreateSubscription(subscription, start.position(), properties, done)
+		lt.Topic.Subscriptions().Create(subscription, start.position(), properties, done)
 	})
 }
 
@@ -71,7 +71,7 @@ func (s *Subscriptions) DeleteSubscription(ctx context.Context, name naming.Topi
 		return err
 	}
 	return s.caller.call(ctx, name, func(lt *Loaded, done func(error)) {
-		lt.Topic.Unsubscribe(topic.UnsubscribeRequest{Subscription: subscription, Force: force}, done)
+		lt.Topic.Subscriptions().Unsubscribe(topic.UnsubscribeRequest{Subscription: subscription, Force: force}, done)
 	})
 }
 

@@ -107,7 +107,9 @@ func (t *Topics) Terminate(ctx context.Context, name naming.TopicName) (MessageI
 		return MessageID{}, err
 	}
 	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(MessageID, error)) {
-		lt.Topic.Terminate(func(last ledger.Position, err error) { done(MessageID{int64(last.Ledger), int64(last.Entry)}, err) })
+		lt.Topic.Termination().Terminate(func(last ledger.Position, err error) {
+			done(MessageID{int64(last.Ledger), int64(last.Entry)}, err)
+		})
 	})
 }
 
@@ -123,12 +125,12 @@ func (t *Topics) Unload(ctx context.Context, name naming.TopicName) error {
 
 // Trim deletes the ledgers that neither a subscription nor retention keeps.
 func (t *Topics) Trim(ctx context.Context, name naming.TopicName) error {
-	return t.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.Trim(done) })
+	return t.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.Trimmer().Trim(done) })
 }
 
 // Truncate clears all backlogs and deletes the messages.
 func (t *Topics) Truncate(ctx context.Context, name naming.TopicName) error {
-	return t.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.Truncate(done) })
+	return t.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.Trimmer().Truncate(done) })
 }
 
 // Compact starts a compaction of a topic that this broker serves.
@@ -173,7 +175,7 @@ func (t *Topics) CheckBacklogQuotas(ctx context.Context) error {
 // TopicStats returns the figures of a topic that exists and that this broker serves; it is opened if need be.
 func (t *Topics) TopicStats(ctx context.Context, name naming.TopicName) (topicstats.Topic, error) {
 	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(topicstats.Topic, error)) {
-		lt.Topic.Stats(topicstats.Options{}, func(st *topicstats.Topic) { done(*st, nil) })
+		lt.Topic.Stats().Collect(topicstats.Options{}, func(st *topicstats.Topic) { done(*st, nil) })
 	})
 }
 
@@ -185,7 +187,7 @@ func (t *Topics) StatsOf(ctx context.Context, name naming.TopicName, o topicstat
 	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(*topicstats.Topic, error)) {
 		gather := executor.Func(sync.OnceFunc(func() { lt.Stats(o, func(st *topicstats.Topic) { done(st, nil) }) }))
 		timer := lt.Exec.After(lastPublishTimeout, gather)
-		lt.Topic.LoadLastPublishTime(func() {
+		lt.Topic.Stats().LoadLastPublishTime(func() {
 			timer.Stop()
 			gather()
 		})
@@ -194,7 +196,7 @@ func (t *Topics) StatsOf(ctx context.Context, name naming.TopicName, o topicstat
 
 // Internals returns the ledgers and cursors of a topic.
 func (t *Topics) Internals(ctx context.Context, name naming.TopicName) (topic.Internals, error) {
-	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(topic.Internals, error)) { lt.Topic.Internals(done) })
+	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(topic.Internals, error)) { lt.Topic.Stats().Internals(done) })
 }
 
 // Connected is what only the owner knows of a topic.
@@ -213,6 +215,6 @@ func (t *Topics) Connected(ctx context.Context, name naming.TopicName) (Connecte
 		return Connected{InUse: kafkareaders.HaveMembers(t.loaded.GroupsOfClosed(name, nil))}, nil
 	}
 	return jobs.Await(ctx, lt.FullName, func(done func(Connected, error)) {
-		lt.Exec.PostFunc(func() { done(Connected{lt.Topic.InUse(), lt.Topic.Subscriptions().NonDurable()}, nil) })
+		lt.Exec.PostFunc(func() { done(Connected{lt.Topic.Usage().InUse(), lt.Topic.Subscriptions().NonDurable()}, nil) })
 	})
 }

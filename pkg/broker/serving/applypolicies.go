@@ -42,12 +42,12 @@ func (lt *Loaded) applyPolicies() {
 	offloading := lt.Topic.Offload().Rules()
 	options := lt.options(p)
 	lt.Topic.Configure(options)
-	lt.Topic.SetRetention(lt.retention())
+	lt.Topic.Trimmer().SetRetention(lt.retention())
 	lt.applyReplication()
 	if lt.Topic.Offload().Rules() != offloading {
 		lt.offload(func(bool) {})
 	}
-	if lt.Name.IsPersistent() && *p.Deduplication != lt.deduplicates || options.ImportsFrom == "" && lt.Topic.OwesGap() {
+	if lt.Name.IsPersistent() && *p.Deduplication != lt.deduplicates || options.ImportsFrom == "" && lt.Topic.Kafka().OwesGap() {
 		// A topic recovers its producers' sequence ids when it opens, and leaves the gap of a restore.
 		lt.Topic.EndDispatch(func() { ts.unload(lt, func(error) {}) })
 	}

@@ -74,9 +74,9 @@ func (lt *Loaded) compact(limit func() ledger.Position) error {
 		return err
 	}
 	ts := lt.topics
-	bounds := compactionBounds{limit: limit(), retention: lt.Topic.CompactedRetention(), excess: lt.Topic.Compaction().Excess()}
-	bounds.keyless = lt.Topic.CompactsForKafka() // only Pulsar's producers can have written them, and have got no error
-	bounds.kafka = log.OffsetsInUse() || lt.Topic.CompactsForKafka()
+	bounds := compactionBounds{limit: limit(), retention: lt.Topic.Compaction().Retention(), excess: lt.Topic.Compaction().Excess()}
+	bounds.keyless = lt.Topic.Compaction().ForKafka() // only Pulsar's producers can have written them, and have got no error
+	bounds.kafka = log.OffsetsInUse() || lt.Topic.Compaction().ForKafka()
 	if bounds.retention > 0 {
 		bounds.expired = log.CompactedAgo(bounds.retention)
 	}
@@ -114,7 +114,8 @@ func (lt *Loaded) compactInRounds(
 			keys.SharedWithKafka()
 		}
 		keys.RemoveOldest(b.excess)
-		c := compactionRun{loaded: lt, keys: keys, lastIndex: -1, work: &work, offsets: offsetStamper{earlier: lt.Topic.Earlier()}}
+		stamper := offsetStamper{earlier: lt.Topic.Kafka().Earlier()}
+		c := compactionRun{loaded: lt, keys: keys, lastIndex: -1, work: &work, offsets: stamper}
 		switch err := c.run(log, b.limit); {
 		case errors.Is(err, errTombstonesNeeded) && tries < compactionTries:
 			tries++
@@ -218,7 +219,7 @@ func (c *compactionRun) pass(visit func([]ledger.Entry) error) error {
 			if err != nil {
 				return err
 			}
-			if c.loaded.Topic.Judge(e.Payload.Data, e.Position) == txnbuffer.Committed {
+			if c.loaded.Topic.Transactions().Judge(e.Payload.Data, e.Position) == txnbuffer.Committed {
 				e.Payload.Data = entryformat.RemoveStamp(e.Payload.Data) // its transaction is forgotten when the log is trimmed
 				committed = append(committed, e)
 			}

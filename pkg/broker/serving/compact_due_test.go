@@ -53,7 +53,7 @@ func TestRetentionEndsTheKeysOfATopicThatIsNoLongerCompacted(t *testing.T) {
 			startAfter := func(d time.Duration) (start int64) {
 				brokertest.Elapse(d)
 				k.on(func(t *topic.Topic) { t.Compaction().Due(func(bool) {}) })
-				k.on(func(t *topic.Topic) { t.Trim(func(error) {}) })
+				k.on(func(t *topic.Topic) { t.Trimmer().Trim(func(error) {}) })
 				k.log.Start(func(offset int64, _ error) { start = offset })
 				synctest.Wait()
 				return start

@@ -62,8 +62,8 @@ func (k *kafkaTopic) on(f func(*topic.Topic)) {
 func (k *kafkaTopic) connect() {
 	k.loaded = k.Broker.Topics.Serving(k.name.String())
 	k.on(func(t *topic.Topic) {
-		t.OpenOffsets(func(log *offsetlog.Log, _ error) {
-			t.AddProducer(topic.ProducerRequest{Kafka: true, Sink: k}, func(p *topic.Producer, _ int64, _ error) {
+		t.Kafka().OpenOffsets(func(log *offsetlog.Log, _ error) {
+			t.Producers().Add(topic.ProducerRequest{Kafka: true, Sink: k}, func(p *topic.Producer, _ int64, _ error) {
 				k.log, k.producer = log, p
 			})
 		})

@@ -137,7 +137,7 @@ func (k *Consumer) register(probed bool) {
 		k.done(nil, errNotShared)
 		return
 	}
-	lt.Topic.Subscribe(r.Request, func(t *subscription.Consumer, err error) {
+	lt.Topic.Subscriptions().Subscribe(r.Request, func(t *subscription.Consumer, err error) {
 		full := errors.Is(err, refusal.ErrTooManyConsumers)
 		taken := full || errors.Is(err, refusal.ErrConsumerBusy) || errors.Is(err, refusal.ErrConsumerAssign) ||
 			errors.Is(err, refusal.ErrTypeMismatch)

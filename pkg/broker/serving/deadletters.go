@@ -142,7 +142,7 @@ func (s *deadLetterSink) Receipts(rs []topic.Receipt) {
 
 func (s *deadLetterSink) publish(p *Producer, entries [][]byte, chunked bool) {
 	lt, now := p.Loaded, time.Now()
-	if !lt.Topic.KeepsNewMessages() {
+	if !lt.Topic.Trimmer().KeepsNewMessages() {
 		s.result <- fmt.Errorf("%s has no retention and no subscription, so it would not keep them", lt.FullName)
 		return
 	}

@@ -25,7 +25,7 @@ func (ts *Registry) deletions(text string) *atomic.Int64 {
 // deleteTopic runs on the topic's executor, and so does done. The topic stays in state topicClosing until all of it is gone:
 // requests for it wait meanwhile, and may then create a new one.
 func (ts *Registry) deleteTopic(lt *Loaded, force bool, done func(error)) {
-	if !force && lt.Topic.InUse() {
+	if !force && lt.Topic.Usage().InUse() {
 		done(fmt.Errorf("%s: %w", lt.FullName, refusal.ErrInUse))
 		return
 	}

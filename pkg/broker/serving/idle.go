@@ -82,7 +82,7 @@ func (lt *Loaded) idleSince() time.Time {
 	if lt.topics.Serving(lt.FullName) != lt {
 		return time.Time{}
 	}
-	idle, uses := lt.Topic.Idle()
+	idle, uses := lt.Topic.Usage().Idle()
 	switch asked := lt.asked.Swap(false); {
 	case !idle:
 		lt.idle = time.Time{}

@@ -72,7 +72,7 @@ func (ts *Registry) ifUnused(lt *Loaded, then func(time.Duration), otherwise fun
 		return
 	}
 	r := lt.inactivity()
-	lt.Topic.UnusedFor(r.CaughtUp, func(d time.Duration) {
+	lt.Topic.Usage().UnusedFor(r.CaughtUp, func(d time.Duration) {
 		if d >= r.InactiveAfter {
 			then(d)
 		} else {

@@ -82,7 +82,7 @@ func (t *Traffic) Add(messages, bytes int64) {
 
 // Stats adds what the broker knows of the topic. On its executor.
 func (lt *Loaded) Stats(o topicstats.Options, done func(*topicstats.Topic)) {
-	lt.Topic.Stats(o, func(st *topicstats.Topic) {
+	lt.Topic.Stats().Collect(o, func(st *topicstats.Topic) {
 		_, st.OwnerBroker, _ = strings.Cut(lt.topics.owners.Self().Web().Any(), "://")
 		st.PublishRateLimitedTimes = lt.RateLimited.Load()
 		done(st)

@@ -39,9 +39,9 @@ var (
 // numbered.
 func (ts *Registry) AllowNumberingIf(allKnowIt func() bool) { ts.mayNumber.Store(&allKnowIt) }
 
-// openOffsets is Topic.OpenOffsets that starts the numbering if it is needed. On the topic's executor.
+// openOffsets is KafkaLog.OpenOffsets that starts the numbering if it is needed. On the topic's executor.
 func (lt *Loaded) openOffsets(done func(*offsetlog.Log, error)) {
-	lt.Topic.OpenOffsets(func(log *offsetlog.Log, err error) {
+	lt.Topic.Kafka().OpenOffsets(func(log *offsetlog.Log, err error) {
 		if errors.Is(err, topic.ErrNotNumbered) {
 			err = fmt.Errorf("%s: %w", lt.FullName, lt.startNumbering())
 		}

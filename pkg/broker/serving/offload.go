@@ -33,7 +33,7 @@ func (lt *Loaded) offload(done func(busy bool)) {
 		done(false)
 		return
 	}
-	lt.Topic.BeginOffload(func(log *managedledger.ManagedLedger, step offload.Step) {
+	lt.Topic.Offload().NextStep(func(log *managedledger.ManagedLedger, step offload.Step) {
 		if log != nil {
 			ts.opts.Stores.Uploads.Run(func() {
 				err := lt.offloadStep(log, step)

@@ -147,10 +147,10 @@ func (p *Producer) checkSchema() {
 func (p *Producer) register(probed bool) {
 	lt, r := p.Loaded, p.request
 	r.Schema = nil // it may be large
-	lt.Topic.AddProducer(r.ProducerRequest, func(t *topic.Producer, last int64, err error) {
+	lt.Topic.Producers().Add(r.ProducerRequest, func(t *topic.Producer, last int64, err error) {
 		switch {
 		case (errors.Is(err, refusal.ErrProducerBusy) || errors.Is(err, refusal.ErrProducerFenced)) && !probed:
-			lt.retryIfGone(lt.clients.producerConns(r.Name, lt.Topic.ExclusiveProducer()), r.Client, func() { p.register(true) },
+			lt.retryIfGone(lt.clients.producerConns(r.Name, lt.Topic.Producers().Exclusive()), r.Client, func() { p.register(true) },
 				func() { p.done(err) })
 		case errors.Is(err, refusal.ErrTerminated): // a client waits only some seconds for the children after this error
 			lt.runBlocking(func(ctx context.Context) error {
@@ -178,7 +178,7 @@ func (p *Producer) createSubscription() {
 		}
 		p.done(err)
 	}
-	create := func(start ledger.Position) { lt.Topic.CreateSubscription(name, start, nil, finish) }
+	create := func(start ledger.Position) { lt.Topic.Subscriptions().Create(name, start, nil, finish) }
 	if lt.maybeSegment() {
 		lt.joinSubscription(Joining{Subscription: name}, ledger.Earliest, finish, create)
 	} else {
@@ -200,13 +200,13 @@ func (lt *Loaded) retryIfGone(inTheWay []Client, asking Client, retry, refuse fu
 // CancelWaiting ends the wait for exclusive access that OnWait has announced. The request is then answered.
 func (p *Producer) CancelWaiting() {
 	lt, r := p.Loaded, p.request
-	lt.Exec.PostFunc(func() { lt.Topic.CancelWaitingProducer(r.Sink, r.ID) })
+	lt.Exec.PostFunc(func() { lt.Topic.Producers().CancelWaiting(r.Sink, r.ID) })
 }
 
 // Close removes the producer from its topic, after the batches that have been posted. drained, if not nil, is called on the
 // topic's executor when all its sends are answered.
 func (p *Producer) Close(drained func()) {
 	lt := p.Loaded
-	lt.Exec.PostFunc(func() { lt.Topic.RemoveProducer(p.InTopic, drained) })
+	lt.Exec.PostFunc(func() { lt.Topic.Producers().Remove(p.InTopic, drained) })
 	lt.clients.removeProducer(p) // after the post: a producer that finds the name free in topicClients retries at once
 }

@@ -51,7 +51,7 @@ type Joining struct {
 
 // maybeSegment is true of a segment, and of all that a migration may have made one. On the topic's executor.
 func (lt *Loaded) maybeSegment() bool {
-	return lt.Name.IsSegment() || lt.Name.IsPersistent() && lt.Topic.Sealed()
+	return lt.Name.IsSegment() || lt.Name.IsPersistent() && lt.Topic.Termination().Sealed()
 }
 
 // joinSubscription calls next with the position at which the subscription begins here if it has no cursor yet. In a segment that
@@ -88,7 +88,7 @@ func (k *Consumer) startWhereMemberJoined(member string, segment int64, next fun
 		return err
 	}, func(err error) { k.done(nil, err) }, func() {
 		if !joined.IsZero() {
-			r.Start, r.LastIsStart = lt.Topic.FirstStoredAfter(joined), true
+			r.Start, r.LastIsStart = lt.Topic.Finder().FirstStoredAfter(joined), true
 		}
 		next()
 	})
@@ -128,7 +128,7 @@ type Sealed struct {
 // Seal makes a segment refuse messages for good.
 func (s *Segments) Seal(ctx context.Context, name naming.TopicName) (Sealed, error) {
 	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(Sealed, error)) {
-		lt.Topic.Seal(func(err error) {
+		lt.Topic.Termination().Seal(func(err error) {
 			compacted := err == nil && (lt.Topic.LedgerStats().Compacted != nil || lt.Topic.Compaction().Stats().Running)
 			done(Sealed{lt.Topic.Subscriptions().DurableOrOpening(), compacted}, err)
 		})
@@ -144,7 +144,7 @@ func (s *Segments) CreateCursor(
 		start = ledger.Latest
 	}
 	_, err := confirmed(ctx, s, name, func(lt *Loaded, done func(struct{}, error)) {
-		lt.Topic.CreateAdmittedSubscription(subscription, start, properties, func(err error) { done(struct{}{}, err) })
+		lt.Topic.Subscriptions().CreateAdmitted(subscription, start, properties, func(err error) { done(struct{}{}, err) })
 	})
 	return err
 }
@@ -160,14 +160,14 @@ func (s *Segments) MaxSubscriptions(name naming.TopicName) int {
 // DeleteCursor removes a subscription from a segment, and closes its consumers.
 func (s *Segments) DeleteCursor(ctx context.Context, name naming.TopicName, subscription string) error {
 	return s.caller.call(ctx, name, func(lt *Loaded, done func(error)) {
-		lt.Topic.Unsubscribe(topic.UnsubscribeRequest{Subscription: subscription, Force: true}, done)
+		lt.Topic.Subscriptions().Unsubscribe(topic.UnsubscribeRequest{Subscription: subscription, Force: true}, done)
 	})
 }
 
 // Drained reports that a stream subscription has nothing more to get from a sealed segment, and that this is stored.
 func (s *Segments) Drained(ctx context.Context, name naming.TopicName, subscription string) (bool, error) {
 	ask := func(lt *Loaded, done func(bool, error)) {
-		if lt.Topic.Terminated() {
+		if lt.Topic.Termination().Terminated() {
 			lt.Topic.Subscriptions().Drained(subscription, done)
 		} else {
 			done(false, nil)
@@ -196,13 +196,13 @@ type Need struct {
 // Needed tells what keeps a segment that was sealed at a time.
 func (s *Segments) Needed(ctx context.Context, name naming.TopicName, sealedAt time.Time) (Need, error) {
 	return confirmed(ctx, s, name, func(lt *Loaded, done func(Need, error)) {
-		subscriptions, known := lt.Topic.Subscriptions().DurableOrOpening(), s.loaded.MayDelete() && lt.Topic.Terminated()
+		subscriptions, known := lt.Topic.Subscriptions().DurableOrOpening(), s.loaded.MayDelete() && lt.Topic.Termination().Terminated()
 		restoredAt := lt.Topic.RestoredAt()
 		if restoredAt.After(sealedAt) { // the time in a backup does not count for retention
 			sealedAt = restoredAt
 		}
 		justRestored := time.Since(restoredAt) < managedledger.RestoreGrace
-		lt.Topic.Stats(topicstats.Options{NoPublishers: true, NoConsumers: true}, func(st *topicstats.Topic) {
+		lt.Topic.Stats().Collect(topicstats.Options{NoPublishers: true, NoConsumers: true}, func(st *topicstats.Topic) {
 			need := Need{Kept: !known || justRestored || st.OngoingTxnCount > 0 || s.loaded.SweepRules(name).keeps(st, sealedAt)}
 			for _, subscription := range subscriptions {
 				need.Kept = need.Kept || st.Subscriptions[subscription] == nil

@@ -65,13 +65,13 @@ func (lt *Loaded) OpenShare(ctx context.Context, groupID string, begin func() (i
 
 func (lt *Loaded) existingShare(ctx context.Context, groupID string) (*sharepartition.Partition, error) {
 	return jobs.Await(ctx, "open a share group", func(done func(*sharepartition.Partition, error)) {
-		lt.Exec.PostFunc(func() { lt.Topic.OpenShare(groupID, done) })
+		lt.Exec.PostFunc(func() { lt.Topic.ShareGroups().Open(groupID, done) })
 	})
 }
 
 func (lt *Loaded) startShare(ctx context.Context, start topic.ShareStart) error {
 	return jobs.AwaitErr(ctx, "move a share group", func(done func(error)) {
-		lt.Exec.PostFunc(func() { lt.Topic.StartShare(start, done) })
+		lt.Exec.PostFunc(func() { lt.Topic.ShareGroups().Start(start, done) })
 	})
 }
 
@@ -79,7 +79,7 @@ func (lt *Loaded) startShare(ctx context.Context, start topic.ShareStart) error 
 func (s *Subscriptions) ShareProgress(
 	ctx context.Context, name naming.TopicName, groupID string,
 ) (*sharepartition.Progress, error) {
-	err := s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.HasShare(groupID, done) })
+	err := s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.ShareGroups().Has(groupID, done) })
 	if errors.Is(err, refusal.ErrNoSubscription) || errors.Is(err, topic.ErrNameTaken) || errors.Is(err, catalog.ErrNoSuchTopic) {
 		return nil, nil
 	}
@@ -118,7 +118,7 @@ func (s *Subscriptions) MoveShare(ctx context.Context, name naming.TopicName, gr
 
 // skipRecords is Skip for the subscription of a share group. It does nothing for any other.
 func (s *Subscriptions) skipRecords(ctx context.Context, name naming.TopicName, groupID string, n int64) (isShare bool, _ error) {
-	err := s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.HasShare(groupID, done) })
+	err := s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.ShareGroups().Has(groupID, done) })
 	if errors.Is(err, refusal.ErrNoSubscription) || errors.Is(err, refusal.ErrNotAllowed) {
 		return false, nil
 	}
@@ -158,7 +158,7 @@ func (l shareLog) Log() *offsetlog.Log { return l.log }
 func (l shareLog) BeginBatches()       { l.marker.Begin() }
 
 func (l shareLog) Judge(entry []byte, at ledger.Position) txnbuffer.Verdict {
-	return l.loaded.Topic.Judge(entry, at)
+	return l.loaded.Topic.Transactions().Judge(entry, at)
 }
 
 func (l shareLog) Convert(ctx context.Context, entry []byte) ([]byte, error) {
@@ -167,7 +167,7 @@ func (l shareLog) Convert(ctx context.Context, entry []byte) ([]byte, error) {
 
 // DeleteShare deletes what a partition has of a share group.
 func (s *Subscriptions) DeleteShare(ctx context.Context, name naming.TopicName, groupID string) error {
-	err := s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.DeleteShare(groupID, done) })
+	err := s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.ShareGroups().Delete(groupID, done) })
 	if errors.Is(err, catalog.ErrNoSuchTopic) {
 		return nil
 	}

@@ -119,7 +119,7 @@ func (tc *topicClients) consumerConns(subscription string, all bool) []Client {
 func (lt *Loaded) Sessions() int {
 	n := lt.clients.count()
 	if lt.topics.Serving(lt.FullName) == lt && lt.Name.IsPersistent() {
-		n += lt.Topic.Fetchers().Active()
+		n += lt.Topic.Kafka().Fetchers().Active()
 	}
 	return n
 }

@@ -108,7 +108,7 @@ func TestTopicSettingsArrive(t *testing.T) {
 func unackedOf(s *brokertest.Broker, i int) int {
 	got := make(chan topicstats.Topic, 1)
 	lt := s.Topics.Serving(brokertest.Name(i))
-	lt.Exec.PostFunc(func() { lt.Topic.Stats(topicstats.Options{}, func(st *topicstats.Topic) { got <- *st }) })
+	lt.Exec.PostFunc(func() { lt.Topic.Stats().Collect(topicstats.Options{}, func(st *topicstats.Topic) { got <- *st }) })
 	st := <-got
 	n := int64(0)
 	for _, sub := range st.Subscriptions {

@@ -38,15 +38,15 @@ func (ts *Registry) EndTransactionAsync(name naming.TopicName, subscription stri
 
 func (lt *Loaded) endTransaction(subscription string, e txn.End, done func(error)) {
 	if subscription == "" {
-		lt.Topic.EndTransaction(e, done)
+		lt.Topic.Transactions().End(e, done)
 		return
 	}
-	lt.Topic.EndAcks(subscription, e, done)
+	lt.Topic.Transactions().EndAcks(subscription, e, done)
 }
 
 // TransactionStats describes the transactions of a persistent topic and its subscriptions. It blocks.
 func (ts *Registry) TransactionStats(ctx context.Context, name naming.TopicName) (*topic.TransactionStats, error) {
 	return onTopic(ctx, ts.Admin.caller, name, func(lt *Loaded, done func(*topic.TransactionStats, error)) {
-		lt.Topic.TransactionStats(done)
+		lt.Topic.Transactions().Stats(done)
 	})
 }

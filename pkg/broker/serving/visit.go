@@ -76,7 +76,7 @@ func (ts *Registry) Visit(ctx context.Context, name naming.TopicName, b *ownersh
 
 // enforce is the work of a visit, on the topic's executor.
 func (ts *Registry) enforce(lt *Loaded, done func(error)) {
-	lt.Topic.Enforce(func(err error) {
+	lt.Topic.Trimmer().Enforce(func(err error) {
 		if err != nil {
 			ts.endVisit(lt, func(error) { done(err) })
 			return

@@ -51,6 +51,6 @@ func (p *openPartition) deleteRecords(ctx context.Context, before int64) (start 
 		return 0, errOnlyCompacted
 	}
 	return jobs.Await(ctx, "delete records", func(done func(int64, error)) {
-		p.loaded.Exec.PostFunc(func() { p.loaded.Topic.DeleteRecords(before, done) })
+		p.loaded.Exec.PostFunc(func() { p.loaded.Topic.Kafka().DeleteRecords(before, done) })
 	})
 }

@@ -196,7 +196,7 @@ func (p *fetchedPartition) begin(c *conn, r *partitionReader, err error) {
 	if r.inDeletedTopic(p.offset) && !r.log.SameAsBefore() {
 		p.err = offsetlog.ErrOutOfRange
 	}
-	r.loaded.Topic.Fetchers().Begin(c, p.offset, c.asFetcher)
+	r.loaded.Topic.Kafka().Fetchers().Begin(c, p.offset, c.asFetcher)
 }
 
 func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) error, now time.Time) {
@@ -207,9 +207,10 @@ func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) err
 	if errors.Is(p.err, offsetlog.ErrOutOfRange) { // it makes the consumer give up its position
 		p.err = cmp.Or(confirmOwner(&r.openPartition), p.err)
 	}
-	r.loaded.Topic.Fetchers().End(c, p.offset, p.messages, int64(p.bytes), now)
+	fetchers := r.loaded.Topic.Kafka().Fetchers()
+	fetchers.End(c, p.offset, p.messages, int64(p.bytes), now)
 	if r.log.UsesStore() {
-		r.loaded.Topic.Fetchers().SetWaitsForStore(c, p.bytes == 0 && (p.waitsForStore || errors.Is(p.err, ledger.ErrUnreadable)))
+		fetchers.SetWaitsForStore(c, p.bytes == 0 && (p.waitsForStore || errors.Is(p.err, ledger.ErrUnreadable)))
 	}
 	r.reached.offset = p.offset
 	r.atEnd = p.err == nil && p.offset >= (offsetlog.Tail{Stable: p.stable, End: p.end}).Limit(p.committed)
@@ -301,12 +302,12 @@ func (f *fetched) readOnce(ctx context.Context, p *fetchedPartition, room int) b
 	defer got.Release()
 	r.marker.Begin()
 	r.marker.Compacted = r.loaded.Policies().CompactsForKafka()
-	r.marker.Share(r.log, r.loaded.Topic.Fetchers().Several())
+	r.marker.Share(r.log, r.loaded.Topic.Kafka().Fetchers().Several())
 	p.batches = slices.Grow(p.batches, len(got.Entries))
 	taken := 0
 	for ; taken < len(got.Entries) && (taken == 0 || r.pause() == 0); taken++ {
 		entry := &got.Entries[taken]
-		verdict := r.loaded.Topic.Judge(entry.Payload.Data, entry.Position)
+		verdict := r.loaded.Topic.Transactions().Judge(entry.Payload.Data, entry.Position)
 		batch, err := p.batchOf(ctx, entry.Payload, verdict)
 		if err != nil {
 			p.err = err

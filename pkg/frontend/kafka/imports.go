@@ -82,7 +82,7 @@ func (c *conn) importStretch(ctx context.Context, p *openPartition, encoded []by
 		return 0, err
 	}
 	return jobs.Await(ctx, "import", func(done func(int64, error)) {
-		p.loaded.Exec.PostFunc(func() { p.loaded.Topic.Import(&checked, done) })
+		p.loaded.Exec.PostFunc(func() { p.loaded.Topic.Importer().Import(&checked, done) })
 	})
 }
 

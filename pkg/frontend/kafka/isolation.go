@@ -105,6 +105,6 @@ func handleDescribeProducers(ctx context.Context, c *conn, req *kmsg.DescribePro
 
 func (p *openPartition) producers(ctx context.Context) ([]topic.KafkaProducer, error) {
 	return jobs.Await(ctx, "producers", func(done func([]topic.KafkaProducer, error)) {
-		p.loaded.Exec.PostFunc(func() { done(p.loaded.Topic.KafkaProducers()) })
+		p.loaded.Exec.PostFunc(func() { done(p.loaded.Topic.Kafka().Producers()) })
 	})
 }

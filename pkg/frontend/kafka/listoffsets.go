@@ -85,7 +85,7 @@ func (f *Frontend) listOffset(
 		return found, codeAdminTimedOut
 	}
 	if err == nil && millis == timeLatest {
-		p.loaded.Topic.Fetchers().Hold(found.Offset)
+		p.loaded.Topic.Kafka().Fetchers().Hold(found.Offset)
 	}
 	return found, codeOf(err)
 }

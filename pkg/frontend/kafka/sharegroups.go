@@ -154,7 +154,7 @@ func (s shareSource) Pause() time.Duration            { return s.r.pause() }
 func (s shareSource) Delivered(messages, bytes int64) { s.r.delivered(messages, bytes) }
 
 func (s shareSource) Judge(entry []byte, at ledger.Position) txnbuffer.Verdict {
-	return s.r.loaded.Topic.Judge(entry, at)
+	return s.r.loaded.Topic.Transactions().Judge(entry, at)
 }
 
 func (s shareSource) Convert(ctx context.Context, entry []byte) ([]byte, error) {

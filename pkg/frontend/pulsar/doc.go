@@ -7,7 +7,7 @@
 //	│                                   │ SEND: ingress.Conn.Publish           ▲ posted once   │
 //	└───────────────────────────────────┼──────────────────────────────────────┼──────────────┘
 //	                                    ▼                                      │ sink: Receipts, Deliver, Close…
-//	 topic's executor:   Publish, AddProducer, Subscribe      ─────────────────┤
+//	 topic's executor:   Publish, Producers.Add, Subscribe    ─────────────────┤
 //	 subscription's:     Flow, Ack, Redeliver, Close          ─────────────────┘
 //
 // A conn, with its producers and consumers, belongs to its loop. Handlers run there and never block.

@@ -7,7 +7,7 @@ import (
 	"geminga/pkg/messaging/refusal"
 )
 
-func (w *world) remove(p *Producer) { w.on(func() { w.topic.RemoveProducer(p, nil) }) }
+func (w *world) remove(p *Producer) { w.on(func() { w.topic.Producers().Remove(p, nil) }) }
 
 func TestExclusiveProducer(t *testing.T) {
 	inWorld(t, func(w *world) {
@@ -68,7 +68,7 @@ func TestWaitForExclusive(t *testing.T) {
 			r := ProducerRequest{ID: id, Name: name, AccessMode: ProducerWaitForExclusive, Sink: in}
 			r.OnWait = func(name string) { got = append(got, name+" waits") }
 			w.on(func() {
-				w.topic.AddProducer(r, func(_ *Producer, _ int64, err error) {
+				w.topic.Producers().Add(r, func(_ *Producer, _ int64, err error) {
 					if err != nil {
 						name += " not"
 					}
@@ -86,16 +86,16 @@ func TestWaitForExclusive(t *testing.T) {
 			ask(uint64(i), name)
 		}
 		said("a waits", "b waits", "c waits", "d waits")
-		w.on(func() { w.topic.CancelWaitingProducer(in, 1) })
+		w.on(func() { w.topic.Producers().CancelWaiting(in, 1) })
 		said("b not")
 		w.remove(s)
 		said("a")
-		a := w.topic.producers.byName["a"]
+		a := w.topic.producers.set.byName["a"]
 		w.remove(a)
 		w.remove(a)
 		said("c")
 		equal(t, "alone", slices.Collect(func(yield func(string) bool) {
-			w.on(func() { yield(w.topic.ExclusiveProducer()) })
+			w.on(func() { yield(w.topic.Producers().Exclusive()) })
 		}), []string{"c"})
 		w.close() // answers d
 		said("d not")

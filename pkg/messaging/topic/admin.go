@@ -4,23 +4,13 @@ import (
 	"slices"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 )
 
-// SubscriptionAdmin serves an administrator's requests about the existing subscriptions of a topic, by name: it inspects them
-// here, and moves their cursors in admin_cursor.go. Its methods and every done run on the topic's executor.
-type SubscriptionAdmin struct {
-	subs    *subscriptionSet
-	finder  *MessageFinder
-	backlog *BacklogMonitor
-	managed *managedledger.ManagedLedger // nil: not persistent
-}
-
 // Durable returns the names of the durable subscriptions, sorted.
-func (a *SubscriptionAdmin) Durable() []string {
-	a.subs.exec.AssertCurrent()
+func (a *Subscriptions) Durable() []string {
+	a.exec.AssertCurrent()
 	var names []string
 	for name, s := range a.subs.slots {
 		if s.durable && s.state == slotOpen && !s.sub.IsReplicator() {
@@ -32,8 +22,8 @@ func (a *SubscriptionAdmin) Durable() []string {
 }
 
 // DurableOrOpening is Durable with those that are being created or deleted, in no order.
-func (a *SubscriptionAdmin) DurableOrOpening() (names []string) {
-	a.subs.exec.AssertCurrent()
+func (a *Subscriptions) DurableOrOpening() (names []string) {
+	a.exec.AssertCurrent()
 	for name, s := range a.subs.slots {
 		if s.durable && (s.state != slotOpen || !s.sub.IsReplicator()) {
 			names = append(names, name)
@@ -43,7 +33,7 @@ func (a *SubscriptionAdmin) DurableOrOpening() (names []string) {
 }
 
 // NonDurable returns the names of the other subscriptions, such as those of readers.
-func (a *SubscriptionAdmin) NonDurable() (names []string) {
+func (a *Subscriptions) NonDurable() (names []string) {
 	for _, s := range a.subs.list(true) {
 		if !s.Durable() && !s.IsReplicator() {
 			names = append(names, s.Name())
@@ -53,14 +43,14 @@ func (a *SubscriptionAdmin) NonDurable() (names []string) {
 }
 
 // Properties gives done the properties of a subscription. It must not modify them.
-func (a *SubscriptionAdmin) Properties(name string, done func(map[string]string, error)) {
+func (a *Subscriptions) Properties(name string, done func(map[string]string, error)) {
 	collectOne(a.subs, name, func(s *subscription.Subscription, done func(map[string]string, error)) {
 		done(s.Properties(), nil)
 	}, done)
 }
 
 // SetProperties replaces all properties of a subscription.
-func (a *SubscriptionAdmin) SetProperties(name string, properties map[string]string, done func(error)) {
+func (a *Subscriptions) SetProperties(name string, properties map[string]string, done func(error)) {
 	collectOne(a.subs, name, func(s *subscription.Subscription, done func(struct{}, error)) {
 		if s.IsReplicator() { // its properties say that it is one
 			done(struct{}{}, errReplicators(name))
@@ -71,12 +61,12 @@ func (a *SubscriptionAdmin) SetProperties(name string, properties map[string]str
 }
 
 // Drained is that of a subscription. The topic must be persistent.
-func (a *SubscriptionAdmin) Drained(name string, done func(bool, error)) {
+func (a *Subscriptions) Drained(name string, done func(bool, error)) {
 	collectOne(a.subs, name, (*subscription.Subscription).Drained, done)
 }
 
 // FindInBacklog finds entry n of a subscription's backlog, counted from 1.
-func (a *SubscriptionAdmin) FindInBacklog(name string, n int64, done func(ledger.Position, error)) {
+func (a *Subscriptions) FindInBacklog(name string, n int64, done func(ledger.Position, error)) {
 	if err := a.subs.checkPersistent(); err != nil {
 		done(ledger.Position{}, err)
 		return
@@ -88,7 +78,7 @@ func (a *SubscriptionAdmin) FindInBacklog(name string, n int64, done func(ledger
 
 // Analyze counts a subscription's unacknowledged messages from a position on. It stops after BacklogScanMaxEntries or the
 // given time.
-func (a *SubscriptionAdmin) Analyze(
+func (a *Subscriptions) Analyze(
 	name string, from ledger.Position, within time.Duration, done func(subscription.Analysis, error),
 ) {
 	if err := a.subs.checkPersistent(); err != nil {

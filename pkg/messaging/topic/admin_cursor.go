@@ -18,14 +18,14 @@ type MessagePosition struct {
 }
 
 // Reset is Consumer.Seek for an administrator. Delivery continues at the position, or after it if it is excluded.
-func (a *SubscriptionAdmin) Reset(name string, at MessagePosition, done func(error)) {
+func (a *Subscriptions) Reset(name string, at MessagePosition, done func(error)) {
 	a.finder.findBoundary(at, at.Excluded, func(p ledger.Position, passed, of int32) {
 		a.subs.forNamed(name, func(s *subscription.Subscription, done func(error)) { s.Reset(p, passed, of, done) }, done)
 	}, done)
 }
 
 // ResetToTime is Consumer.SeekTime for an administrator.
-func (a *SubscriptionAdmin) ResetToTime(name string, millis int64, done func(error)) {
+func (a *Subscriptions) ResetToTime(name string, millis int64, done func(error)) {
 	a.finder.FindTime(millis, func(p ledger.Position, err error) {
 		if err != nil {
 			done(err)
@@ -36,7 +36,7 @@ func (a *SubscriptionAdmin) ResetToTime(name string, millis int64, done func(err
 }
 
 // ExpireTo skips the messages up to a position, including it unless it is excluded. It skips only whole batches.
-func (a *SubscriptionAdmin) ExpireTo(name string, at MessagePosition, done func(error)) {
+func (a *Subscriptions) ExpireTo(name string, at MessagePosition, done func(error)) {
 	a.finder.findBoundary(at, !at.Excluded, func(p ledger.Position, _, _ int32) {
 		a.subs.forNamed(name, func(s *subscription.Subscription, done func(error)) {
 			if last := a.managed.LastConfirmed(); last.Less(at.Position) && at.Position != ledger.Latest {
@@ -54,12 +54,12 @@ func (a *SubscriptionAdmin) ExpireTo(name string, at MessagePosition, done func(
 
 // Skip acknowledges the first n entries of a subscription's backlog, or of all durable ones for "". Consumers stay connected
 // and keep what they have received.
-func (a *SubscriptionAdmin) Skip(name string, n int64, done func(error)) {
+func (a *Subscriptions) Skip(name string, n int64, done func(error)) {
 	a.subs.forNamed(name, func(s *subscription.Subscription, done func(error)) { s.Skip(n, done) }, done)
 }
 
 // Expire skips the messages older than age in a subscription, or in all durable ones for "".
-func (a *SubscriptionAdmin) Expire(name string, age time.Duration, done func(error)) {
+func (a *Subscriptions) Expire(name string, age time.Duration, done func(error)) {
 	subs, err := a.subs.namedPersistent(name)
 	if err != nil {
 		done(err)

@@ -222,7 +222,7 @@ func TestTheSummaryAfterACrashHasTheSize(t *testing.T) {
 			b.cluster.Delay(2, time.Second)
 			b.mustOpen()
 			if enforced {
-				b.do(b.topic.Enforce)
+				b.do(b.topic.Trimmer().Enforce)
 			}
 			b.do(b.topic.Close)
 			if s := b.topic.Summary(); s.Bytes < least || enforced && s.Subscriptions["s"].BacklogBytes != least {
@@ -253,7 +253,7 @@ func TestEviction(t *testing.T) {
 
 func TestSubscriptionExpiration(t *testing.T) {
 	withBacklog(t, Options{Backlog: BacklogRules{SubscriptionExpiration: time.Hour}}, func(b *backlogged) {
-		b.do(func(done func(error)) { b.topic.CreateSubscription("unused", ledger.Latest, nil, done) })
+		b.do(func(done func(error)) { b.topic.Subscriptions().Create("unused", ledger.Latest, nil, done) })
 		b.pass(59 * time.Minute)
 		equal(t, "young", b.subscriptions(), []string{"s", "unused"})
 		b.pass(2 * time.Hour)
@@ -320,8 +320,8 @@ func TestRetentionAndTruncate(t *testing.T) {
 		b.do(func(done func(error)) { b.topic.Subscriptions().Skip("", 5, done) })
 		keeps := func(age time.Duration, bytes, entries int64) {
 			t.Helper()
-			b.on(func() { b.topic.SetRetention(age, bytes) })
-			b.do(b.topic.Trim)
+			b.on(func() { b.topic.Trimmer().SetRetention(age, bytes) })
+			b.do(b.topic.Trimmer().Trim)
 			same(t, "entries", b.stats().Ledger.Entries, entries)
 		}
 		keeps(time.Hour, 4001, 6)
@@ -329,12 +329,12 @@ func TestRetentionAndTruncate(t *testing.T) {
 		b.pass(time.Minute)
 		keeps(time.Second, -1, 2)
 		keeps(-1, -1, 2)
-		b.do(b.topic.Truncate)
+		b.do(b.topic.Trimmer().Truncate)
 		same(t, "truncated", b.stats().Ledger.Entries, 0)
 		b.has("truncated", 0)
 		b.publish(1, 0)
 		b.has("goes on", 1)
-		b.do(b.topic.Truncate)
+		b.do(b.topic.Trimmer().Truncate)
 		b.crash()
 		b.connect()
 		b.next--
@@ -342,7 +342,7 @@ func TestRetentionAndTruncate(t *testing.T) {
 		same(t, "receipts", b.out.answers(), "6:duplicate 7→0")
 		equal(t, "delivered", b.in.taken(), []uint64{7})
 		fails(t, "while closing", b.try(func(done func(error)) {
-			b.topic.Truncate(done)
+			b.topic.Trimmer().Truncate(done)
 			b.topic.Close(func(error) {})
 		}), refusal.ErrNotReady)
 	})

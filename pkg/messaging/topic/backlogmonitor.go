@@ -2,11 +2,9 @@ package topic
 
 import (
 	"cmp"
-	"log/slog"
 	"time"
 
 	"geminga/pkg/messaging/kafkareaders"
-	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/sys/executor"
 )
 
@@ -38,13 +36,10 @@ func (r *BacklogRules) hasQuota() bool { return r.SizeQuota.Limit > 0 || r.AgeQu
 // BacklogMonitor enforces a topic's BacklogRules: it expires messages and subscriptions (expiry.go), and applies the backlog
 // quotas (quota.go). It runs on the topic's executor.
 type BacklogMonitor struct {
-	exec      *executor.Executor
-	logger    *slog.Logger
-	managed   *managedledger.ManagedLedger // nil: not persistent
+	*core
 	subs      *subscriptionSet
 	kafka     *kafkareaders.Set // nil: not persistent
 	producers *producerSet
-	running   func() bool // the topic is open and not closing
 
 	opened    time.Time
 	rules     *BacklogRules   // never changed, only replaced
@@ -65,7 +60,7 @@ type periodicChecks struct {
 func (b *BacklogMonitor) schedule() {
 	r := *b.rules
 	if c := b.checks; c != nil {
-		if c.rules == r && b.running() {
+		if c.rules == r && b.isRunning() {
 			return
 		}
 		for _, timer := range c.timers {
@@ -75,7 +70,7 @@ func (b *BacklogMonitor) schedule() {
 		}
 		b.checks = nil
 	}
-	if !b.running() || b.managed == nil || r.TTL <= 0 && r.SubscriptionExpiration <= 0 && !r.hasQuota() && !r.RetentionOverShares {
+	if !b.isRunning() || b.managed == nil || r.TTL <= 0 && r.SubscriptionExpiration <= 0 && !r.hasQuota() && !r.RetentionOverShares {
 		return
 	}
 	c := &periodicChecks{rules: r}

@@ -129,7 +129,7 @@ func benchmarkPublish(b *testing.B, deduplicate bool, producers int) {
 	exec.PostFunc(func() {
 		ps := make([]*Producer, producers)
 		for i := range ps {
-			topic.AddProducer(ProducerRequest{ID: uint64(i), Sink: &nullSink{left: &left, done: done}},
+			topic.Producers().Add(ProducerRequest{ID: uint64(i), Sink: &nullSink{left: &left, done: done}},
 				func(p *Producer, _ int64, _ error) { ps[i] = p })
 		}
 		for i := range batch {

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"geminga/pkg/messaging/refusal"
@@ -14,19 +15,15 @@ import (
 // resend them to the next owner.
 const drainTimeout = 2 * time.Second
 
+// closing is the progress of Close.
 type closing struct {
-	whileOpening func(error) // ends a step of the recovery that waits for a put, if the log is lost
-
 	done       []func(error)
 	timer      *executor.Timer
 	timedOut   bool
 	errs       []error
 	closingLog bool // the managed ledger is being closed
 	lost       error
-	summary    *Summary
 	remove     bool // the topic is to be deleted
-
-	requests map[*func(error)]bool // see untilClosed
 }
 
 // Close stops accepting messages and answers those in flight. It then closes producers and consumers, whose clients look the
@@ -34,17 +31,15 @@ type closing struct {
 // calls wait for the same result.
 func (t *Topic) Close(done func(error)) {
 	t.exec.AssertCurrent()
-	switch t.state {
+	switch t.phase {
 	case ended:
 		done(nil)
 		return
 	case opening, running:
-		t.state = draining
+		t.phase = draining
 		t.backlog.schedule()
 		t.txns.participant.Close()
-		for done := range t.closing.requests {
-			(*done)(refusal.ErrNotReady)
-		}
+		t.failRequests()
 		t.closing.timer = t.exec.After(drainTimeout, executor.Func(func() {
 			t.closing.timedOut = true
 			t.advanceClose()
@@ -57,17 +52,17 @@ func (t *Topic) Close(done func(error)) {
 // lost closes the topic after its log was fenced or has failed.
 func (t *Topic) lost(err error) {
 	t.exec.AssertCurrent()
-	if t.state == ended || t.closing.lost != nil {
+	if t.phase == ended || t.closing.lost != nil {
 		return
 	}
-	t.env.Logger.Info("topic lost", "error", err)
+	t.logger.Info("topic lost", "error", err)
 	t.closing.lost = err
 	t.publisher.abort()
-	if failed := t.closing.whileOpening; failed != nil {
-		t.closing.whileOpening = nil
+	if failed := t.whileOpening; failed != nil {
+		t.whileOpening = nil
 		t.exec.PostFunc(func() { failed(err) })
 	}
-	if t.state != running {
+	if t.phase != running {
 		t.advanceClose()
 		return
 	}
@@ -79,7 +74,7 @@ func (t *Topic) lost(err error) {
 
 // advanceClose takes the next step of closing if it can. Everything that a step waits for calls it.
 func (t *Topic) advanceClose() {
-	switch c := &t.closing; t.state {
+	switch c := &t.closing; t.phase {
 	case draining:
 		if (t.publisher.idle() || c.timedOut || c.lost != nil) && t.subs.allOpen() {
 			t.closeParts()
@@ -95,19 +90,14 @@ func (t *Topic) advanceClose() {
 func (t *Topic) closeParts() {
 	c := &t.closing
 	c.timer.Stop()
-	t.state = ending
+	t.phase = ending
 	t.termination.finish(ledger.Position{}, refusal.ErrNotReady)
 	t.publisher.abort()
-	t.producers.closeAll()
-	t.countOffsetReads()
-	if t.offsets != nil {
-		t.offsets.log.Close()
-	}
-	t.beginSummary()
+	t.producers.set.closeAll()
+	t.kafka.close()
+	t.summarizer.begin()
 	t.subs.closeAll(func(s *subscription.Subscription, summary SubscriptionSummary, err error) {
-		if c.summary != nil && s.Durable() {
-			c.summary.Subscriptions[s.Name()] = summary
-		}
+		t.summarizer.add(s, summary)
 		if err != nil && c.lost == nil {
 			c.errs = append(c.errs, err)
 		}
@@ -122,13 +112,16 @@ func (t *Topic) closeParts() {
 func (t *Topic) closeLog() {
 	c := &t.closing
 	c.closingLog = true
-	t.storeSummary()
+	if c.remove || c.lost != nil {
+		t.summarizer.discard()
+	}
+	t.summarizer.store()
 	end := t.log.Close
 	if c.remove {
 		end = t.log.Delete
 	}
 	end(func(err error) {
-		t.state = ended
+		t.phase = ended
 		switch {
 		case c.remove:
 			c.errs = nil // what was not stored is gone anyway
@@ -144,21 +137,6 @@ func (t *Topic) closeLog() {
 	})
 }
 
-// untilClosed wraps done so that it is called once at most, with ErrNotReady if the topic closes first.
-func (t *Topic) untilClosed(done func(error)) (once func(error)) {
-	once = func(err error) {
-		if t.closing.requests[&once] {
-			delete(t.closing.requests, &once)
-			done(err)
-		}
-	}
-	if t.closing.requests == nil {
-		t.closing.requests = map[*func(error)]bool{}
-	}
-	t.closing.requests[&once] = true
-	return once
-}
-
 // EndDispatch stops deliveries for good, and calls done when the consumers have acknowledged what they have got, or after a
 // bounded wait. So the next owner delivers nothing again. Producers go on meanwhile. Close must follow. done runs on the
 // topic's executor.
@@ -168,4 +146,28 @@ func (t *Topic) EndDispatch(done func()) {
 		return
 	}
 	t.subs.forEach(t.subs.list(false), (*subscription.Subscription).EndDispatch, func(error) { done() })
+}
+
+// Delete closes the topic and deletes its messages, subscriptions and deduplication state. With connected producers or
+// consumers it fails with ErrInUse; with force it closes them, and their clients find no topic or create a new one. After
+// any error but ErrInUse and ErrNotReady the topic is closed, and may or may not exist. done runs on the topic's executor.
+func (t *Topic) Delete(force bool, done func(error)) {
+	if err := t.ready(); err != nil {
+		done(err)
+		return
+	}
+	if !force && t.usage.InUse() {
+		done(fmt.Errorf("%s: %w", t.fullName, refusal.ErrInUse))
+		return
+	}
+	t.closing.remove = true
+	t.Close(done)
+}
+
+// Summary returns what Close has stored, or nil.
+func (t *Topic) Summary() *Summary {
+	if t.phase != ended || t.closing.lost != nil {
+		return nil
+	}
+	return t.summarizer.summary
 }

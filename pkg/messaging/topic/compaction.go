@@ -16,18 +16,16 @@ var ErrCompacting = errors.New("Compaction already in progress") // Pulsar's wor
 // CompactionTracker knows when a topic needs compacting, admits one compaction at a time, and records the results. The broker
 // does the compacting. It runs on the topic's executor.
 type CompactionTracker struct {
-	managed       *managedledger.ManagedLedger                 // nil: not persistent
-	managedLedger func() (*managedledger.ManagedLedger, error) // Topic.managedLedger
-	opts          *Options
-	stats         topicstats.Compaction
-	suspended     bool            // see Suspend
-	closedBySize  ledger.Position // as of the last call of Due
+	*core
+
+	stats        topicstats.Compaction
+	suspended    bool            // see Suspend
+	closedBySize ledger.Position // as of the last call of Due
 }
 
-func (t *CompactionTracker) configure(o *Options) {
-	t.opts = o
+func (t *CompactionTracker) applyOptions() {
 	if t.managed != nil {
-		t.managed.AwaitCompaction(o.CompactionThreshold > 0)
+		t.managed.AwaitCompaction(t.opts.CompactionThreshold > 0)
 	}
 }
 
@@ -203,3 +201,9 @@ func (t *CompactionTracker) retainsMessages() bool {
 	return t.managed != nil && (t.managed.Compacted() != nil || t.busy() ||
 		t.opts.CompactionThreshold > 0 && t.managed.LastConfirmed().Entry != ledger.NoEntry)
 }
+
+// Retention returns the option CompactedRetention.
+func (t *CompactionTracker) Retention() time.Duration { return t.opts.CompactedRetention }
+
+// ForKafka returns the option KafkaCompaction.
+func (t *CompactionTracker) ForKafka() bool { return t.opts.KafkaCompaction }

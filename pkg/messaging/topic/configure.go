@@ -1,11 +1,5 @@
 package topic
 
-import (
-	"time"
-
-	"geminga/pkg/messaging/ratelimit"
-)
-
 // Configure applies valid options (Options.Validate) to an open topic, and soon after to its subscriptions. Only the options
 // that Options.with copies can change; the others keep the values from Open.
 //
@@ -15,7 +9,7 @@ func (t *Topic) Configure(o Options) {
 	t.exec.AssertCurrent()
 	o.EnsureDefaults()
 	next := t.opts.with(&o)
-	if next.ImportsFrom == "" && t.OwesGap() {
+	if next.ImportsFrom == "" && t.kafka.OwesGap() {
 		next.ImportsFrom = t.opts.ImportsFrom
 	}
 	if next == *t.opts {
@@ -23,27 +17,20 @@ func (t *Topic) Configure(o Options) {
 	}
 	t.opts = &next
 	if next.ImportsFrom != "" {
-		t.producers.closeAllAfterReceipts()
+		t.producers.set.closeAllAfterReceipts()
 	}
-	t.compaction.configure(t.opts)
+	t.compaction.applyOptions()
 	t.offload.Configure(next.Offload)
 	if t.managed != nil {
 		t.managed.SetTombstoneRetention(next.TombstoneRetention)
-		t.applyKafkaOptions()
+		t.kafka.applyOptions()
 	}
 	if t.dedup != nil {
 		t.dedup.Configure(&next.Dedup)
 	}
 	t.backlog.rules = &next.Backlog
-	if t.kafka != nil {
-		t.kafka.Fetchers.SetHold(next.Backlog.FetchHold)
-	}
 	t.backlog.schedule()
-	shared := ratelimit.WithRate(t.subEnv.DispatchRate.Load(), next.Subscriptions.DispatchRatePerTopic)
-	t.subEnv.DispatchRate.Store(shared)
-	for _, s := range t.subs.slots {
-		s.sub.Executor().PostFunc(func() { s.sub.Configure(&next.Subscriptions, shared) })
-	}
+	t.subs.configure(&next.Subscriptions)
 }
 
 // with returns o with the dynamic options of n.
@@ -68,9 +55,3 @@ func (o *Options) with(n *Options) Options {
 	next.Offload = n.Offload
 	return next
 }
-
-// CompactedRetention returns the option of that name.
-func (t *Topic) CompactedRetention() time.Duration { return t.opts.CompactedRetention }
-
-// CompactsForKafka returns the option KafkaCompaction.
-func (t *Topic) CompactsForKafka() bool { return t.opts.KafkaCompaction }

@@ -14,7 +14,6 @@ type publishCounters struct {
 	latency     series.Buckets
 	chunked     bool
 	lastPublish int64 // ms; 0: unknown
-	readingLast bool  // LoadLastPublishTime is reading
 }
 
 type producerCounters struct {

@@ -79,7 +79,7 @@ func (w *world) sendDelayed(p *Producer, first uint64, after ...time.Duration) {
 		}
 		batch = append(batch, Message{Producer: p, SequenceID: seq, Messages: 1, Payload: ledger.Payload{Data: b}})
 	}
-	w.on(func() { p.topic.Publish(batch, time.Now()) })
+	w.on(func() { w.topic.Publish(batch, time.Now()) })
 }
 
 func shared(kind subscription.Type, id uint64, in subscription.Sink) subscription.Request {

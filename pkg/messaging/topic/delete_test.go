@@ -87,7 +87,7 @@ func TestDelete(t *testing.T) {
 		}
 		equal(t, "anew", in.taken(), []uint64{0})
 		w.closeConsumer(c)
-		w.on(func() { w.topic.RemoveProducer(p, nil) })
+		w.on(func() { w.topic.Producers().Remove(p, nil) })
 		if err := w.delete(false); err != nil {
 			t.Errorf("not in use: %v", err)
 		}

@@ -24,7 +24,7 @@ func (w *world) publishMany(p *Producer, entries int, messages int32) {
 				Payload: ledger.Payload{Data: entrytest.From(w.t, p.Name, seq, messages)},
 			})
 		}
-		w.on(func() { p.topic.Publish(batch, time.Now()) })
+		w.on(func() { w.topic.Publish(batch, time.Now()) })
 		synctest.Wait()
 	}
 }

@@ -7,21 +7,27 @@
 //	order → deduplication → ManagedLedger.Add
 //	completed ──▶ receipts, collected per Sink ──▶ Sink.Receipts
 //
-// The parts, and where they are:
+// Topic opens, configures and closes the topic (topic.go, configure.go, close.go). Everything else is the job of a part. A part
+// owns its state, and sees only the topic's core (core.go) and the other parts that parts.go gives to it:
 //
-//	Topic                 life cycle, connecting clients      topic.go, close.go, producer.go, subscribe.go
-//	  producerSet         names, access modes, topic epochs   producerset.go, access.go
-//	  publisher           messages in flight, receipts        publish.go, and package dedup
-//	  offsetTracker       Kafka's offsets and producers       offsets*.go, brokerentry.go
-//	  kafkareaders.Set    Kafka's groups and fetchers         readers.go
-//	                      the subscriptions of share groups   shares.go
-//	  txnTracker          transactions, read limit, markers   txn*.go, and package participant
-//	  BacklogMonitor      TTL, quotas, subscription expiry    backlogmonitor.go, expiry.go, quota.go
-//	  MessageFinder       finds and reads stored messages     finder.go
-//	  CompactionTracker   when to compact, and the results    compaction.go
-//	  Replication         what other clusters send and get    replication*.go
-//	  SubscriptionAdmin   resets, skips, properties by name   admin*.go
-//	  subscriptionSet     opens and removes subscriptions     subscriptionset.go, subscriptionenv.go, fanout.go
+//	Producers           names, access modes, topic epochs        producer.go, producerset.go, access.go
+//	publisher           messages in flight, receipts             publish.go, brokerentry.go, and package dedup
+//	Termination         the end of publishing                    terminate.go
+//	Transactions        read limit, markers                      txn*.go, and package participant
+//	Replication         what other clusters send and get         replication*.go
+//	KafkaLog            offsets, idempotence, groups, fetchers   kafkalog.go, offsets*.go, readers.go
+//	ShareGroups         the subscriptions of share groups        shares.go
+//	Importer            records copied from a Kafka              imports.go
+//	Subscriptions       subscribes, resets and skips by name     subscribe.go, admin*.go
+//	subscriptionSet     opens and removes subscriptions          subscriptionset.go, subscriptionenv.go, fanout.go
+//	MessageFinder       finds and reads stored messages          finder.go
+//	BacklogMonitor      TTL, quotas, subscription expiry         backlogmonitor.go, expiry.go, quota.go
+//	Trimmer             retention, truncation                    retention.go
+//	CompactionTracker   when to compact, and the results         compaction.go
+//	Offloader           when ledgers go to an object store       offload.go
+//	Usage               whether clients use the topic            usage.go
+//	StatsCollector      stats and internal stats                 stats.go
+//	summarizer          what a closed topic leaves behind        summary.go
 //
 // Promises:
 //

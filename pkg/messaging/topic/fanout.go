@@ -49,7 +49,7 @@ func collectOne[T any](
 	ss *subscriptionSet, name string, do func(*subscription.Subscription, func(T, error)), done func(T, error),
 ) {
 	var none T
-	missing := fmt.Errorf("%q of %s: %w", name, ss.topicName, refusal.ErrNoSubscription)
+	missing := fmt.Errorf("%q of %s: %w", name, ss.fullName, refusal.ErrNoSubscription)
 	subs, err := ss.named(name)
 	if err != nil || name == "" {
 		done(none, cmp.Or(err, missing))

@@ -12,10 +12,8 @@ import (
 	"geminga/pkg/messaging/numbering"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/executor"
 )
 
 // Errors of searches.
@@ -27,22 +25,15 @@ var (
 // MessageFinder finds and reads the stored messages of a topic, without moving any subscription's cursor. Its methods and
 // every done run on the topic's executor.
 type MessageFinder struct {
-	topicName  string
-	exec       *executor.Executor
-	log        messageLog
-	managed    *managedledger.ManagedLedger // the same as log; nil: not persistent
-	names      *NameSource                  // for temporary cursors
-	metrics    *topicstats.Metrics
+	*core
+	names      *NameSource                                     // for temporary cursors
 	indexed    bool                                            // Options.AppendIndex
 	lastStored *storedEntry                                    // the publisher's
-	judge      func([]byte, ledger.Position) txnbuffer.Verdict // Topic.Judge
-	earlier    func() *numbering.Table                         // Topic.Earlier
+	judge      func([]byte, ledger.Position) txnbuffer.Verdict // Transactions.Judge
+	earlier    func() *numbering.Table                         // KafkaLog.Earlier
 
 	searched ledger.Position          // the last search for the last message began here,
 	found    subscription.LastMessage // and had this result
-
-	ready         func() error                                 // Topic.ready
-	managedLedger func() (*managedledger.ManagedLedger, error) // Topic.managedLedger
 }
 
 // FindNth finds entry n, counted from 1 at either end of the topic, or the nearest one.
@@ -267,7 +258,7 @@ func (f *MessageFinder) ReadEntry(p ledger.Position, done func(payload []byte, e
 		return
 	}
 	if !f.log.Exists(p) {
-		done(nil, fmt.Errorf("%s of %s: %w", p, f.topicName, refusal.ErrNoEntry))
+		done(nil, fmt.Errorf("%s of %s: %w", p, f.fullName, refusal.ErrNoEntry))
 		return
 	}
 	f.log.OpenCursor(cursor.Options{
@@ -279,7 +270,7 @@ func (f *MessageFinder) ReadEntry(p ledger.Position, done func(payload []byte, e
 		}
 		c.ReadAt([]ledger.Position{p}, func(entries []ledger.Entry, err error) {
 			if err == nil && len(entries) == 0 {
-				err = fmt.Errorf("%s of %s: %w", p, f.topicName, refusal.ErrNoEntry)
+				err = fmt.Errorf("%s of %s: %w", p, f.fullName, refusal.ErrNoEntry)
 			}
 			if err != nil {
 				done(nil, err)
@@ -309,4 +300,12 @@ func (f *MessageFinder) inspectEntry(at ledger.Position, look func(payload []byt
 			c.Close(func(error) { done(err) })
 		})
 	})
+}
+
+// FirstStoredAfter returns a position that is not behind any entry which was stored after a time. The topic must be persistent.
+func (f *MessageFinder) FirstStoredAfter(at time.Time) ledger.Position {
+	if last := f.managed.StoredBy(at); last != ledger.Earliest {
+		return last.Following()
+	}
+	return ledger.Earliest
 }

@@ -22,52 +22,61 @@ var (
 	ErrOwnMessages  = errors.New("the topic has messages that are not from the source")
 )
 
+// Importer stores the records that are copied from a Kafka, each at the offset that it has there.
+// It runs on the topic's executor.
+type Importer struct {
+	*core
+	kafka       *KafkaLog
+	publisher   *publisher
+	termination *Termination
+}
+
 // Import stores a stretch of a Kafka partition at its own offsets, if the log ends where the stretch begins. In either case done
 // gets the end of the log, when all before it is stored. done runs on the topic's executor, and must not call the topic.
-func (t *Topic) Import(s *kafkaimport.Checked, done func(end int64, err error)) {
-	if err := t.mayImport(s.Source); err != nil {
+func (i *Importer) Import(s *kafkaimport.Checked, done func(end int64, err error)) {
+	if err := i.mayImport(s.Source); err != nil {
 		done(0, err)
 		return
 	}
-	t.usage.count++
-	w := &t.publisher
+	i.uses++
+	w := i.publisher
 	fits, start := s.After == int64(w.brokerEntry.next), int64(0)
 	if fits && s.Start > s.After {
 		start = s.Start
 	}
-	if !t.managed.HasImports() || start > t.managed.Offsets().Start {
-		again := t.untilClosed(func(error) { t.Import(s, done) })
-		t.managed.UseImports(start, func() {
-			t.offsets.log.SetStart(t.managed.Offsets().Start)
+	if !i.managed.HasImports() || start > i.managed.Offsets().Start {
+		again := i.untilClosed(func(error) { i.Import(s, done) })
+		i.managed.UseImports(start, func() {
+			i.kafka.offsets.log.SetStart(i.managed.Offsets().Start)
 			again(nil)
 		})
 		return
 	}
-	im := &importer{publisher: w, now: time.Now(), done: done}
+	im := &stretchWriter{publisher: w, now: time.Now(), done: done}
 	im.producer.out = &outbox{sink: im}
 	if fits {
-		im.addStretch(s, t.opts.KafkaCompaction)
+		im.addStretch(s, i.opts.KafkaCompaction)
 	}
 	im.add(managedledger.Op{Barrier: true}, inFlight{barrier: true, token: im, offset: int64(w.brokerEntry.next)})
 	w.log.Add(im.ops)
 }
 
-func (t *Topic) mayImport(source string) error {
-	switch err := t.offsetsOpen(); {
+func (i *Importer) mayImport(source string) error {
+	switch err := i.kafka.offsetsOpen(); {
 	case err != nil:
 		return err
-	case source == "" || source != t.opts.ImportsFrom:
+	case source == "" || source != i.opts.ImportsFrom:
 		return ErrNotImporting
-	case !t.accepting() || t.log.Terminated():
+	case !i.termination.accepting() || i.log.Terminated():
 		return refusal.ErrTerminated
-	case !t.managed.HasImports() && t.publisher.brokerEntry.next > 0:
+	case !i.managed.HasImports() && i.publisher.brokerEntry.next > 0:
 		return ErrOwnMessages
 	}
 	return nil
 }
 
-// importer makes the entries of one stretch, and stands in for the connection that takes their receipts.
-type importer struct {
+// stretchWriter makes the entries of one stretch, and stands in for the connection that takes their receipts.
+type stretchWriter struct {
 	publisher *publisher
 	producer  Producer
 	now       time.Time
@@ -77,7 +86,7 @@ type importer struct {
 
 // addStretch fills the ends of gaps where they matter. A log starts at its first entry and ends after its last, and retention
 // can make any entry the first unless the topic is compacted.
-func (im *importer) addStretch(s *kafkaimport.Checked, compacted bool) {
+func (im *stretchWriter) addStretch(s *kafkaimport.Checked, compacted bool) {
 	numbers := &im.publisher.brokerEntry
 	beginGap := func(end int64) {
 		if next := int64(numbers.next); next < end && (next == 0 || !compacted) {
@@ -99,14 +108,14 @@ func (im *importer) addStretch(s *kafkaimport.Checked, compacted bool) {
 }
 
 // addFiller adds an entry that takes an offset, and that no reader gets.
-func (im *importer) addFiller(offset int64) {
+func (im *stretchWriter) addFiller(offset int64) {
 	numbers := &im.publisher.brokerEntry
 	numbers.next = uint64(offset)
 	op := numbers.marker(txn.End{Commit: true}, txnbuffer.MarkerStamp(true), txn.Producer{}, im.now.UnixMilli())
 	im.add(op, inFlight{endsTxn: true})
 }
 
-func (im *importer) addRun(run kafkaimport.Run, h *kafkabatch.Header) {
+func (im *stretchWriter) addRun(run kafkaimport.Run, h *kafkabatch.Header) {
 	numbers := &im.publisher.brokerEntry
 	numbers.next = uint64(h.Next())
 	if !h.Control {
@@ -126,7 +135,7 @@ func (im *importer) addRun(run kafkaimport.Run, h *kafkabatch.Header) {
 		inFlight{messages: h.Records, size: len(run.Data), endsTxn: h.Control})
 }
 
-func (im *importer) add(op managedledger.Op, f inFlight) {
+func (im *stretchWriter) add(op managedledger.Op, f inFlight) {
 	f.producer, f.received = &im.producer, im.now.Sub(im.publisher.counts.opened)
 	im.producer.pending++
 	im.publisher.pending.Push(f)
@@ -134,10 +143,10 @@ func (im *importer) add(op managedledger.Op, f inFlight) {
 }
 
 // CloseProducer implements Sink. The topic does not know this producer.
-func (im *importer) CloseProducer(uint64) {}
+func (im *stretchWriter) CloseProducer(uint64) {}
 
 // Receipts implements Sink. The last receipt fails if any does.
-func (im *importer) Receipts(rs []Receipt) {
+func (im *stretchWriter) Receipts(rs []Receipt) {
 	if last := &rs[len(rs)-1]; last.Token != nil {
 		im.done(last.Offset, last.Err)
 	}

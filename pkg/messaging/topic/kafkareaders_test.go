@@ -23,8 +23,8 @@ func (*closedConnection) Gone() bool { return true }
 // fetchAndLeave is a consumer without a group that fetches from an offset, and disconnects.
 func (w *kafkaWorld) fetchAndLeave(offset int64) {
 	c := &closedConnection{}
-	w.topic.Fetchers().Begin(c, offset, func() kafkareaders.Client { return kafkareaders.Client{} })
-	w.topic.Fetchers().End(c, w.log.End(), 0, 0, time.Now())
+	w.topic.Kafka().Fetchers().Begin(c, offset, func() kafkareaders.Client { return kafkareaders.Client{} })
+	w.topic.Kafka().Fetchers().End(c, w.log.End(), 0, 0, time.Now())
 }
 
 // produceApart gives each record a ledger of its own.
@@ -39,7 +39,7 @@ func (w *kafkaWorld) expectStartAfter(pause time.Duration, want int64) {
 	w.t.Helper()
 	time.Sleep(pause)
 	synctest.Wait()
-	w.on(func() { w.topic.Trim(func(error) {}) })
+	w.on(func() { w.topic.Trimmer().Trim(func(error) {}) })
 	if start, _ := w.bounds(); start != want {
 		w.t.Fatalf("the topic starts at offset %d, want %d", start, want)
 	}

@@ -38,8 +38,8 @@ func TestLimits(t *testing.T) {
 		refused("fourth of the topic", "b", refusal.ErrTooManyConsumers)
 		refused("third subscription", "c", refusal.ErrNotAllowed)
 		w.on(func() {
-			w.topic.CreateSubscription("c", ledger.Latest, nil, func(err error) { fails(t, "created", err, refusal.ErrNotAllowed) })
-			w.topic.CreateSubscription("a", ledger.Latest, nil, func(err error) { fails(t, "exists", err, nil) })
+			w.topic.Subscriptions().Create("c", ledger.Latest, nil, func(err error) { fails(t, "created", err, refusal.ErrNotAllowed) })
+			w.topic.Subscriptions().Create("a", ledger.Latest, nil, func(err error) { fails(t, "exists", err, nil) })
 		})
 		w.closeConsumer(cs[2])
 		refused("still too many of the subscription", "a", refusal.ErrTooManyConsumers)
@@ -80,7 +80,7 @@ func TestConsumersComeAtOnce(t *testing.T) {
 			in := 0
 			w.on(func() {
 				for i := range 12 {
-					w.topic.Subscribe(durable(fmt.Sprint("s", i), w.sink()), func(c *subscription.Consumer, err error) {
+					w.topic.Subscriptions().Subscribe(durable(fmt.Sprint("s", i), w.sink()), func(c *subscription.Consumer, err error) {
 						mu.Lock()
 						defer mu.Unlock()
 						if err == nil {

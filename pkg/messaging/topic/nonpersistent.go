@@ -63,7 +63,7 @@ func (l *nonPersistentLog) Stats() managedledger.Stats {
 
 func (l *nonPersistentLog) Terminated() bool { return false }
 
-// Terminate is never called: Topic.Terminate refuses a non-persistent topic.
+// Terminate is never called: Termination.Terminate refuses a non-persistent topic.
 func (l *nonPersistentLog) Terminate(func()) {}
 
 func (l *nonPersistentLog) Close(done func(error)) { l.later(done) }

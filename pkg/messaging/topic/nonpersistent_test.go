@@ -99,7 +99,7 @@ func TestTransientTopicRefuses(t *testing.T) {
 		if m := <-last; m.Position.Entry != 1 || m.MarkDeleted.Entry != 1 {
 			t.Errorf("%+v", m)
 		}
-		w.on(func() { w.topic.CreateSubscription("x", ledger.Latest, nil, func(err error) { got <- err }) })
+		w.on(func() { w.topic.Subscriptions().Create("x", ledger.Latest, nil, func(err error) { got <- err }) })
 		if err := <-got; err != nil {
 			t.Error(err)
 		}

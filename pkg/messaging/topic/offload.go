@@ -4,26 +4,34 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/messaging/dedup"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 )
 
-// Offload returns the state of the topic's offloading.
-func (t *Topic) Offload() *offload.Tracker { return &t.offload }
+// Offloader knows when a topic's ledgers are due to go to an object store, and which of them must also stay on the bookies. The
+// broker does the copying. It runs on the topic's executor.
+type Offloader struct {
+	*core
+	dedup *dedup.Deduplicator // nil: off
+	txns  *Transactions
 
-// BeginOffload gives done the step that is due with the log on which to carry it out, or nil. offload.Tracker.End must follow a
+	offload.Tracker
+}
+
+// NextStep gives done the step that is due with the log on which to carry it out, or nil. End must follow a
 // step. done runs on the topic's executor, perhaps inline.
-func (t *Topic) BeginOffload(done func(*managedledger.ManagedLedger, offload.Step)) {
-	m, err := t.managedLedger()
+func (o *Offloader) NextStep(done func(*managedledger.ManagedLedger, offload.Step)) {
+	m, err := o.managedLedger()
 	if err != nil {
 		done(nil, offload.Step{})
 		return
 	}
-	answer := t.untilClosed(func(err error) {
+	answer := o.untilClosed(func(err error) {
 		if err == nil {
-			if step, due := t.offload.Begin(t.offloadLog(), time.Now()); due {
+			if step, due := o.Begin(o.ledgers(), time.Now()); due {
 				done(m, step)
 				return
 			}
@@ -34,34 +42,34 @@ func (t *Topic) BeginOffload(done func(*managedledger.ManagedLedger, offload.Ste
 		answer(nil)
 		return
 	}
-	t.dedup.SnapshotNow(func() { answer(nil) }) // the entries after the last snapshot stay on the bookies
+	o.dedup.SnapshotNow(func() { answer(nil) }) // the entries after the last snapshot stay on the bookies
 }
 
-func (t *Topic) offloadLog() offload.Log {
-	m := t.managed
+func (o *Offloader) ledgers() offload.Log {
+	m := o.managed
 	return offload.Log{Ledgers: m.Ledgers(), OpenBytes: m.CurrentBytes(), Stays: func(id ledger.ID) bool {
-		return !m.MayRelease(id) || t.txns.hasPageIn(id)
+		return !m.MayRelease(id) || o.txns.hasPageIn(id)
 	}}
 }
 
-// summarizeOffload counts the current ledger as closed, which it will be.
-func (t *Topic) summarizeOffload(s *Summary) {
-	log := t.offloadLog()
+// summarize counts the current ledger as closed, which it will be.
+func (o *Offloader) summarize(s *Summary) {
+	log := o.ledgers()
 	log.Ledgers = slices.Clone(log.Ledgers)
-	current := t.managed.LastConfirmed()
+	current := o.managed.LastConfirmed()
 	for i := range log.Ledgers {
 		if l := &log.Ledgers[i]; !l.Closed && l.ID == current.Ledger && current.Entry != ledger.NoEntry {
 			l.Closed, l.Bytes, l.ClosedAt = true, log.OpenBytes, time.Now().UnixMilli()
 		}
 	}
 	log.OpenBytes = 0
-	stats := t.managed.Stats()
-	s.Offload, s.OffloadDue = t.offload.Rules(), topicstats.Millis(t.offload.Due(log))
+	stats := o.managed.Stats()
+	s.Offload, s.OffloadDue = o.Rules(), topicstats.Millis(o.Due(log))
 	s.CopiedBytes, s.StoreOnlyBytes = stats.CopiedBytes, stats.StoreOnlyBytes
 }
 
-func (t *Topic) offloadStats(log *managedledger.Stats) topicstats.Offload {
-	status := t.offload.Status()
+func (o *Offloader) stats(log *managedledger.Stats) topicstats.Offload {
+	status := o.Status()
 	st := topicstats.Offload{
 		OffloadedStorageSize: log.CopiedBytes, StoreOnlySize: log.StoreOnlyBytes, LastOffloadLedgerID: int64(status.LastLedger),
 		LastOffloadSuccessTimeStamp: topicstats.Millis(status.LastSuccess),
@@ -71,21 +79,4 @@ func (t *Topic) offloadStats(log *managedledger.Stats) topicstats.Offload {
 		st.OffloadError = status.LastError.Error()
 	}
 	return st
-}
-
-// openedRestored stores what the first opening after a restore has read, so that no later one waits for the object store.
-func (t *Topic) openedRestored() {
-	t.txns.endRestored()
-	if r := t.managed.Restored(); r != nil && !r.Opened {
-		t.managed.SaveCheckpoint()
-		t.dedup.SnapshotNow(func() {})
-	}
-}
-
-// RestoredAt returns when the topic came from a backup, or the zero time.
-func (t *Topic) RestoredAt() time.Time {
-	if r := t.managed.Restored(); r != nil {
-		return time.UnixMilli(r.At)
-	}
-	return time.Time{}
 }

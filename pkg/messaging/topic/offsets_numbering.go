@@ -13,8 +13,8 @@ import (
 var ErrNotNumbered = errors.New("the topic's older messages have no offsets yet")
 
 // endNumbering counts the entries that have come since the broker's count, and gives the topic its offsets.
-func (t *Topic) endNumbering(done func(error)) {
-	m := t.managed
+func (k *KafkaLog) endNumbering(done func(error)) {
+	m := k.managed
 	if m == nil || !m.Offsets().Numbering {
 		done(nil)
 		return
@@ -24,7 +24,7 @@ func (t *Topic) endNumbering(done func(error)) {
 		done(corrupt(err))
 		return
 	}
-	m.Scan(t.exec, counter.Next(), func(e ledger.Entry) bool {
+	m.Scan(k.exec, counter.Next(), func(e ledger.Entry) bool {
 		counter.Add(e)
 		return true
 	}, func(err error) {
@@ -37,19 +37,19 @@ func (t *Topic) endNumbering(done func(error)) {
 			return
 		}
 		numbers.Start, numbers.End, numbers.LatestTime = counter.Offsets()
-		t.closing.whileOpening = done
+		k.whileOpening = done
 		m.EndNumbering(numbers, func() {
-			t.closing.whileOpening = nil
-			t.finder.indexed = true
+			k.whileOpening = nil
+			k.finder.indexed = true
 			done(nil)
 		})
 	})
 }
 
 // Earlier returns the offsets of the entries in the log that do not carry theirs, or nil. Any goroutine.
-func (t *Topic) Earlier() *numbering.Table {
-	if t.offsets == nil {
+func (k *KafkaLog) Earlier() *numbering.Table {
+	if k.offsets == nil {
 		return nil
 	}
-	return t.offsets.log.Earlier()
+	return k.offsets.log.Earlier()
 }

@@ -52,7 +52,7 @@ func (w *kafkaWorld) start() {
 func (w *kafkaWorld) connect() {
 	w.t.Helper()
 	w.log, w.conn = nil, w.sink()
-	w.on(func() { w.topic.OpenOffsets(func(l *offsetlog.Log, _ error) { w.log = l }) })
+	w.on(func() { w.topic.Kafka().OpenOffsets(func(l *offsetlog.Log, _ error) { w.log = l }) })
 	w.p = w.mustProducer(ProducerRequest{Sink: w.conn, Kafka: true})
 }
 
@@ -161,11 +161,11 @@ func (w *kafkaWorld) found(search func(done func(offsetlog.Found, error))) offse
 }
 
 func (w *kafkaWorld) deleteRecords(before int64) (start int64, err error) {
-	w.on(func() { w.topic.DeleteRecords(before, func(s int64, e error) { start, err = s, e }) })
+	w.on(func() { w.topic.Kafka().DeleteRecords(before, func(s int64, e error) { start, err = s, e }) })
 	return start, err
 }
 
-func (w *kafkaWorld) truncate() { w.on(func() { w.topic.Truncate(func(error) {}) }) }
+func (w *kafkaWorld) truncate() { w.on(func() { w.topic.Trimmer().Truncate(func(error) {}) }) }
 
 // The model is the list of all records' timestamps. Its index is the offset.
 func TestOffsetsAgainstAModel(t *testing.T) {
@@ -262,7 +262,7 @@ func TestATopicWithOlderEntriesMustBeNumberedFirst(t *testing.T) {
 		w.options.Offsets = true
 		w.mustOpen()
 		opened := make(chan error, 1)
-		w.topic.exec.PostFunc(func() { w.topic.OpenOffsets(func(_ *offsetlog.Log, err error) { opened <- err }) })
+		w.topic.exec.PostFunc(func() { w.topic.Kafka().OpenOffsets(func(_ *offsetlog.Log, err error) { opened <- err }) })
 		if err := <-opened; !errors.Is(err, ErrNotNumbered) {
 			t.Errorf("with offsets: %v", err)
 		}
@@ -331,15 +331,15 @@ func TestTailingNeedsNoBookieAndCountsAsUse(t *testing.T) {
 		if n := w.cluster.Count(bookietest.Read) - reads; n != 0 {
 			t.Errorf("%d reads from bookies", n)
 		}
-		w.on(func() { w.topic.RemoveProducer(w.p, nil) })
+		w.on(func() { w.topic.Producers().Remove(w.p, nil) })
 		var uses uint64
 		usedBy := func(use func()) (used bool) {
 			use()
 			time.Sleep(time.Minute)
 			w.on(func() {
-				_, now := w.topic.Idle()
+				_, now := w.topic.Usage().Idle()
 				used, uses = now != uses, now
-				w.topic.UnusedFor(false, func(d time.Duration) {
+				w.topic.Usage().UnusedFor(false, func(d time.Duration) {
 					if d != 0 {
 						t.Error("a topic in which a client may have an offset counts as unused")
 					}
@@ -424,13 +424,13 @@ func TestIdempotentProducers(t *testing.T) {
 func TestCheckpointsBoundTheReplay(t *testing.T) {
 	inKafkaWorld(t, func(w *kafkaWorld) {
 		w.start()
-		w.on(func() { w.topic.offsets.entries = checkpointEntries - 2 })
+		w.on(func() { w.topic.kafka.offsets.entries = checkpointEntries - 2 })
 		for sequence := range int32(3) {
 			w.produce(sequencedBatch(1, 0, sequence, 1))
 		}
 		w.crash()
 		w.mustOpen()
-		if replayed := w.topic.offsets.entries; replayed != 1 {
+		if replayed := w.topic.kafka.offsets.entries; replayed != 1 {
 			t.Errorf("%d entries replayed", replayed)
 		}
 		w.connect()

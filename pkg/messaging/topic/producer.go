@@ -18,7 +18,7 @@ type ProducerRequest struct {
 	UserProvidedName bool
 	AccessMode       AccessMode
 	TopicEpoch       uint64            // from its last exclusive access; 0: none
-	OnWait           func(name string) // called before AddProducer returns if it has to wait for exclusive access; may be nil
+	OnWait           func(name string) // called before Producers.Add returns if it has to wait for exclusive access; may be nil
 	Metadata         map[string]string
 	Address          string // of the client, for stats
 	ClientVersion    string
@@ -47,7 +47,7 @@ type Producer struct {
 	ClientVersion    string
 	ConnectedSince   time.Time
 
-	topic   *Topic
+	topic   *core
 	out     *outbox
 	kafka   bool
 	inbound *inbound // nil: it is no replicator
@@ -62,16 +62,25 @@ type Producer struct {
 	staleTxn   txn.ID      // see Claim.MayBeStale
 }
 
-// Topic returns the topic. Any goroutine.
-func (p *Producer) Topic() *Topic { return p.topic }
+// Producers connects and disconnects the producers of a topic. It runs on the topic's executor.
+type Producers struct {
+	*core
+	names       *NameSource
+	dedup       *dedup.Deduplicator // nil: off
+	kafka       *KafkaLog
+	termination *Termination
+	replication *Replication
 
-// AddProducer registers a producer. done gets the last stored sequence id of that producer name (-1: none or unknown). It is
-// called before AddProducer returns, unless the producer has to wait for exclusive access.
-func (t *Topic) AddProducer(r ProducerRequest, done func(p *Producer, lastSequenceID int64, err error)) {
-	t.usage.count++
-	p, err := t.addProducer(&r)
+	set producerSet
+}
+
+// Add registers a producer. done gets the last stored sequence id of that producer name (-1: none or unknown). It is
+// called before Add returns, unless the producer has to wait for exclusive access.
+func (ps *Producers) Add(r ProducerRequest, done func(p *Producer, lastSequenceID int64, err error)) {
+	ps.uses++
+	p, err := ps.add(&r)
 	if errors.Is(err, errWait) {
-		t.producers.wait(r, done)
+		ps.set.wait(r, done)
 		return
 	}
 	if err != nil {
@@ -80,58 +89,58 @@ func (t *Topic) AddProducer(r ProducerRequest, done func(p *Producer, lastSequen
 	}
 	last := int64(-1)
 	if p.dedup != nil {
-		last = t.dedup.LastSequenceID(p.dedup)
+		last = ps.dedup.LastSequenceID(p.dedup)
 	}
 	done(p, last, nil)
 }
 
-func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
-	if err := t.ready(); err != nil {
+func (ps *Producers) add(r *ProducerRequest) (*Producer, error) {
+	if err := ps.ready(); err != nil {
 		return nil, err
 	}
 	if r.Kafka {
-		if err := t.offsetsOpen(); err != nil {
+		if err := ps.kafka.offsetsOpen(); err != nil {
 			return nil, err
 		}
 	}
-	if t.opts.ImportsFrom != "" {
-		return nil, fmt.Errorf("%s: %w", t.fullName, ErrImporting)
+	if ps.opts.ImportsFrom != "" {
+		return nil, fmt.Errorf("%s: %w", ps.fullName, ErrImporting)
 	}
-	if t.Sealed() {
-		return nil, fmt.Errorf("%s: %w", t.fullName, refusal.ErrTerminated)
+	if ps.termination.Sealed() {
+		return nil, fmt.Errorf("%s: %w", ps.fullName, refusal.ErrTerminated)
 	}
 	if r.Name == "" {
-		r.Name = t.env.Names.Next()
+		r.Name = ps.names.Next()
 	}
-	if err := t.producers.admit(r, t.opts.MaxProducersPerTopic); err != nil {
+	if err := ps.set.admit(r, ps.opts.MaxProducersPerTopic); err != nil {
 		return nil, err
 	}
 	p := &Producer{
 		ID: r.ID, Name: r.Name, Epoch: r.Epoch, UserProvidedName: r.UserProvidedName, AccessMode: r.AccessMode,
-		Metadata: r.Metadata, Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), topic: t, kafka: r.Kafka,
-		role: r.Role,
+		Metadata: r.Metadata, Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(),
+		topic: ps.core, kafka: r.Kafka, role: r.Role,
 	}
 	if r.Source != "" {
-		t.replication.connect(r.Source, p)
-	} else if t.dedup != nil && !r.Kafka {
-		p.dedup = t.dedup.Connect(p.Name, p.ClientVersion)
+		ps.replication.connect(r.Source, p)
+	} else if ps.dedup != nil && !r.Kafka {
+		p.dedup = ps.dedup.Connect(p.Name, p.ClientVersion)
 	}
-	t.producers.add(p, r)
-	t.replication.producerAdded(p)
+	ps.set.add(p, r)
+	ps.replication.producerAdded(p)
 	return p, nil
 }
 
-// RemoveProducer removes a producer whose client has closed it or whose connection is gone. drained, if not nil, is called
+// Remove removes a producer whose client has closed it or whose connection is gone. drained, if not nil, is called
 // when its last message in flight has a receipt, perhaps at once. A producer that is already removed only gets that call.
-func (t *Topic) RemoveProducer(p *Producer, drained func()) {
-	t.exec.AssertCurrent()
-	t.producers.remove(p)
+func (ps *Producers) Remove(p *Producer, drained func()) {
+	ps.exec.AssertCurrent()
+	ps.set.remove(p)
 	if drained != nil {
 		p.whenDrained(drained)
 	}
-	for t.state == running && t.producers.len() == 0 && len(t.producers.waiting) > 0 {
-		w := t.producers.nextWaiting()
-		t.AddProducer(w.request, w.done)
+	for ps.phase == running && ps.set.len() == 0 && len(ps.set.waiting) > 0 {
+		w := ps.set.nextWaiting()
+		ps.Add(w.request, w.done)
 	}
 }
 
@@ -143,17 +152,17 @@ func (p *Producer) whenDrained(f func()) {
 	p.drained = f
 }
 
-// CancelWaitingProducer cancels a request that waits for exclusive access; its done gets ErrNotReady. Other requests
+// CancelWaiting cancels a request that waits for exclusive access; its done gets ErrNotReady. Other requests
 // are not affected.
-func (t *Topic) CancelWaitingProducer(s Sink, id uint64) {
-	t.exec.AssertCurrent()
-	t.producers.failWaiting(func(r *ProducerRequest) bool { return r.Sink == s && r.ID == id })
+func (ps *Producers) CancelWaiting(s Sink, id uint64) {
+	ps.exec.AssertCurrent()
+	ps.set.failWaiting(func(r *ProducerRequest) bool { return r.Sink == s && r.ID == id })
 }
 
-// ExclusiveProducer returns the name of the producer with exclusive access, or "".
-func (t *Topic) ExclusiveProducer() string {
-	if t.producers.exclusive == nil {
+// Exclusive returns the name of the producer with exclusive access, or "".
+func (ps *Producers) Exclusive() string {
+	if ps.set.exclusive == nil {
 		return ""
 	}
-	return t.producers.exclusive.Name
+	return ps.set.exclusive.Name
 }

@@ -52,14 +52,14 @@ func (t *Topic) Publish(batch []Message, read time.Time) {
 	t.exec.AssertCurrent()
 	if invariant.Enabled {
 		for i := range batch {
-			invariant.Assert(batch[i].Producer.topic == t, "message of another topic's producer")
+			invariant.Assert(batch[i].Producer.topic == &t.core, "message of another topic's producer")
 		}
 	}
-	if t.accepting() && t.txns.concerns(batch) {
+	if t.termination.accepting() && t.txns.concerns(batch) {
 		batch = t.txns.admit(batch, read)
 		defer clear(batch)
 	}
-	t.publisher.publish(batch, read, t.accepting())
+	t.publisher.publish(batch, read, t.termination.accepting())
 }
 
 // completed is called by the log for ops that are stored. Terminate and Close may be waiting for them.
@@ -68,15 +68,15 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 	if t.txns.buffer != nil {
 		t.txns.stored(ops, first)
 	}
-	if t.offsets != nil {
-		t.offsets.stored(ops, first, t.txns.buffer)
+	if o := t.kafka.offsets; o != nil {
+		o.stored(ops, first, t.txns.buffer)
 		t.backlog.stored(ops)
 	}
 	if t.publisher.aborted {
 		return
 	}
 	t.publisher.completed(ops, first)
-	t.advanceTermination()
+	t.termination.advance()
 	t.advanceClose()
 }
 
@@ -86,7 +86,7 @@ type publisher struct {
 	dedup       *dedup.Deduplicator // nil: off
 	idempotent  *idempotence.State  // nil: the topic has no offsets
 	txns        *txnbuffer.Buffer   // nil: no transaction has used the topic
-	limitReads  func()              // txnTracker.moveLimit
+	limitReads  func()              // Transactions.moveLimit
 	replication *Replication
 	brokerEntry brokerEntryAppender
 	counts      publishCounters

@@ -78,7 +78,7 @@ func (b *BacklogMonitor) WithinQuotas(done func(error)) {
 			return
 		}
 		b.managed.BytesAtLeast(first.Preceding(), size.Limit-1, func(bytes int64, err error) {
-			if err != nil && b.running() {
+			if err != nil && b.isRunning() {
 				b.logger.Warn("backlog cannot be measured, only its known part counts", "of", name, "error", err)
 			}
 			done(size.check(name, bytes, "bytes"))
@@ -102,7 +102,7 @@ func (b *BacklogMonitor) longestOfSubscriptions(done func(name string, longest s
 
 // CheckQuotas evicts backlogs or closes the producers, as the quotas say. done runs on the topic's executor.
 func (b *BacklogMonitor) CheckQuotas(done func(error)) {
-	if b.managed == nil || !b.running() || !b.rules.hasQuota() {
+	if b.managed == nil || !b.isRunning() || !b.rules.hasQuota() {
 		done(nil)
 		return
 	}
@@ -118,7 +118,7 @@ func (b *BacklogMonitor) CheckQuotas(done func(error)) {
 
 func (b *BacklogMonitor) closeProducersIfExceeded(done func()) {
 	b.WithinQuotas(func(exceeded error) {
-		if exceeded != nil && b.running() && len(b.producers.byName) > 0 {
+		if exceeded != nil && b.isRunning() && len(b.producers.byName) > 0 {
 			b.logger.Warn("producers closed", "reason", exceeded)
 			b.producers.closeAllAfterReceipts()
 		}
@@ -141,7 +141,7 @@ func (b *BacklogMonitor) stored(ops []managedledger.Op) {
 	}
 	b.checking, b.unchecked = true, 0
 	b.exec.PostFunc(func() {
-		if b.running() {
+		if b.isRunning() {
 			b.closeProducersIfExceeded(func() { b.checking = false })
 		}
 	})
@@ -176,7 +176,7 @@ func (b *BacklogMonitor) findEviction(q Quota, done func(error)) {
 	// Both are asked at once and answered in order, so they count from the same end of the log.
 	b.managed.PositionForBacklogSize(q.Limit, func(p ledger.Position, err error) { within, failed = p, err })
 	b.managed.PositionForBacklogSize(q.Limit-q.Limit/10, func(to ledger.Position, err error) {
-		if err = cmp.Or(failed, err); err != nil || b.rules.SizeQuota != q || !b.running() {
+		if err = cmp.Or(failed, err); err != nil || b.rules.SizeQuota != q || !b.isRunning() {
 			done(err)
 			return
 		}

@@ -44,7 +44,7 @@ func TestQuotasGoByExactSizes(t *testing.T) {
 func TestEvictionSparesBacklogsWithinTheQuota(t *testing.T) {
 	withBacklog(t, Options{}, func(b *backlogged) {
 		b.publish(5, 0)
-		b.do(func(done func(error)) { b.topic.CreateSubscription("within", ledger.Latest, nil, done) })
+		b.do(func(done func(error)) { b.topic.Subscriptions().Create("within", ledger.Latest, nil, done) })
 		b.publish(10, 0)
 		b.rule(BacklogRules{SizeQuota: Quota{10_000, EvictBacklog}})
 		b.has("beyond the quota", 9)
@@ -58,7 +58,7 @@ func TestCompactionThresholdGoesByExactSizes(t *testing.T) {
 		for threshold, want := range map[int64]bool{110_000: false, 109_999: true} {
 			due := make(chan bool, 1)
 			b.on(func() {
-				b.topic.compaction.configure(&Options{CompactionThreshold: threshold})
+				b.topic.Configure(Options{CompactionThreshold: threshold})
 				b.topic.Compaction().Due(func(is bool) { due <- is })
 			})
 			same(t, "due", <-due, want)

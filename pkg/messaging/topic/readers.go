@@ -20,16 +20,16 @@ type KafkaGroups interface {
 	TopicID() []byte
 }
 
-func (t *Topic) setUpKafkaReaders() {
-	if t.managed == nil {
+func (k *KafkaLog) setUpReaders() {
+	if k.managed == nil {
 		return
 	}
-	t.kafka = kafkareaders.New(kafkareaders.Env{
-		Exec: t.exec, Managed: t.managed, Groups: t.env.Groups, EndOfMessages: t.endOfMessages,
-		End:   func() int64 { return t.offsets.tail.End },
-		Rules: func() kafkareaders.Rules { return t.opts.Backlog.ForKafka() },
+	k.readers = kafkareaders.New(kafkareaders.Env{
+		Exec: k.exec, Managed: k.managed, Groups: k.groups, EndOfMessages: k.endOfMessages,
+		End:   func() int64 { return k.offsets.tail.End },
+		Rules: func() kafkareaders.Rules { return k.opts.Backlog.ForKafka() },
 	})
-	t.kafka.Fetchers.SetHold(t.opts.Backlog.FetchHold)
+	k.readers.Fetchers.SetHold(k.opts.Backlog.FetchHold)
 }
 
 // ForKafka returns what the rules let Kafka's readers keep.
@@ -45,36 +45,25 @@ func (r *BacklogRules) ForKafka() kafkareaders.Rules {
 }
 
 // Fetchers returns the connections that read a persistent topic by Kafka's protocol, or nil. Any goroutine.
-func (t *Topic) Fetchers() *kafkareaders.Fetchers {
-	if t.kafka == nil {
+func (k *KafkaLog) Fetchers() *kafkareaders.Fetchers {
+	if k.readers == nil {
 		return nil
 	}
-	return &t.kafka.Fetchers
-}
-
-// CountFetched adds what Kafka's consumers have got to the counters of the topic and the broker. Any goroutine.
-func (t *Topic) CountFetched(messages, bytes int64) {
-	t.subEnv.Out.Add(messages, bytes)
-	t.env.Metrics.Out.Add(messages, bytes)
-}
-
-// InUse reports that producers or consumers of either protocol are connected, or that members of a group subscribe to the topic.
-func (t *Topic) InUse() bool {
-	return t.producers.len() > 0 || t.subs.hasConsumers() || t.kafka != nil && t.kafka.InUse()
+	return &k.readers.Fetchers
 }
 
 // isReadByOffset reports that somebody may have an offset in the topic. Kafka's clients can store one anywhere, as Flink and
 // Spark do. If the topic were deleted and made again, that offset would name another message.
-func (t *Topic) isReadByOffset() bool {
-	return t.kafka != nil && (t.mayHaveGivenOffsets() || t.kafka.HasGroups())
+func (k *KafkaLog) isReadByOffset() bool {
+	return k.readers != nil && (k.mayHaveGivenOffsets() || k.readers.HasGroups())
 }
 
 // mayHaveGivenOffsets is true of a restored topic too, to which Kafka's clients may have come after the backup. A cluster that
 // serves none of them deletes such a topic like any other.
-func (t *Topic) mayHaveGivenOffsets() bool {
-	r := t.managed.Restored()
-	restored := t.managed.AfterGaps() > 0 || r != nil && r.OffsetGap != nil // which may be 0
-	return t.managed.OffsetsInUse() || restored && (t.opts.Offsets || t.hasOffsets())
+func (k *KafkaLog) mayHaveGivenOffsets() bool {
+	r := k.managed.Restored()
+	restored := k.managed.AfterGaps() > 0 || r != nil && r.OffsetGap != nil // which may be 0
+	return k.managed.OffsetsInUse() || restored && (k.opts.Offsets || k.hasOffsets())
 }
 
 // longestBacklog finds the durable subscription or the group whose backlog begins first. That backlog is both the largest and the
@@ -103,6 +92,3 @@ func (b *BacklogMonitor) releaseGroups(done func()) {
 	}
 	b.kafka.Release(done)
 }
-
-// measureGroups finds the sizes of the groups' backlogs, for the summary.
-func (t *Topic) measureGroups(done func(error)) { t.kafka.Measure(func() { done(nil) }) }

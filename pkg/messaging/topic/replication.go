@@ -31,8 +31,11 @@ type Replication struct {
 	// OnProducer, if set, is called when a producer of this cluster has connected.
 	OnProducer func()
 
+	*core
+	subs      *subscriptionSet
+	producers *producerSet
+
 	moving  atomic.Bool // state.Move is set; for the subscriptions' executors
-	topic   *Topic
 	state   replicationState
 	unsaved int64 // entries since the state was last stored
 	saving  int
@@ -48,25 +51,21 @@ type replicationState struct {
 	Move       *replication.Move                 `json:"move,omitempty"`
 }
 
-// Replication returns the part that other clusters are served by.
-func (t *Topic) Replication() *Replication { return &t.replication }
-
-// recover restores the state, and gives the replicators their cursors before any producer can publish.
-func (r *Replication) recover(done func(error)) {
-	t := r.topic
-	if t.managed == nil {
+// recover restores the state, and gives the replicators to clusters their cursors before any producer can publish.
+func (r *Replication) recover(clusters []string, done func(error)) {
+	if r.managed == nil {
 		done(nil)
 		return
 	}
-	if stored := t.managed.ReplicationState(); stored != nil {
+	if stored := r.managed.ReplicationState(); stored != nil {
 		if err := json.Unmarshal(stored, &r.state); err != nil {
 			done(fmt.Errorf("%w: the state of replication: %w", logerror.ErrCorrupt, err))
 			return
 		}
 	}
-	maps.DeleteFunc(r.state.Replicated, func(name string, _ bool) bool { return t.subs.slots[name] == nil })
+	maps.DeleteFunc(r.state.Replicated, func(name string, _ bool) bool { return r.subs.slots[name] == nil })
 	if m := r.state.Move; m != nil {
-		maps.DeleteFunc(m.Subscriptions, func(name string, _ *replication.Passed) bool { return t.subs.slots[name] == nil })
+		maps.DeleteFunc(m.Subscriptions, func(name string, _ *replication.Passed) bool { return r.subs.slots[name] == nil })
 		r.moving.Store(true)
 	}
 	r.recoverSources(func(err error) {
@@ -78,7 +77,7 @@ func (r *Replication) recover(done func(error)) {
 				done(err)
 			}
 		}
-		for _, cluster := range t.env.Replicators {
+		for _, cluster := range clusters {
 			if s := r.slot(cluster); s.state == slotOpening {
 				waiting++
 				s.waiting = append(s.waiting, finish)
@@ -99,9 +98,9 @@ func (r *Replication) checkpoint() json.RawMessage {
 }
 
 func (r *Replication) save(done func(error)) {
-	done = r.topic.untilClosed(done)
+	done = r.untilClosed(done)
 	r.saving++
-	r.topic.managed.SaveReplicationState(func() {
+	r.managed.SaveReplicationState(func() {
 		r.saving--
 		done(nil)
 	})
@@ -109,22 +108,22 @@ func (r *Replication) save(done func(error)) {
 
 // slot returns the subscription of the replicator to a cluster, and creates it if need be.
 func (r *Replication) slot(cluster string) *slot {
-	t, name := r.topic, r.nameFor(cluster)
-	if s := t.subs.slots[name]; s != nil {
+	name := r.nameFor(cluster)
+	if s := r.subs.slots[name]; s != nil {
 		return s
 	}
-	start := t.log.LastConfirmed()
+	start := r.log.LastConfirmed()
 	start.Entry++
-	if t.opts.ReplicationFromEarliest {
+	if r.opts.ReplicationFromEarliest {
 		start = ledger.Earliest
 	}
-	return t.subs.open(cursor.Options{Name: name, Durable: t.name.IsPersistent(), Initial: start,
+	return r.subs.open(cursor.Options{Name: name, Durable: r.name.IsPersistent(), Initial: start,
 		Properties: map[string]string{cursor.ReplicatorProperty: "true"}})
 }
 
 // nameFor returns the name that the subscription of the replicator to a cluster has, or is to get.
 func (r *Replication) nameFor(cluster string) string {
-	slots := r.topic.subs.slots
+	slots := r.subs.slots
 	for name, s := range slots {
 		if to, _ := naming.ClusterOfSubscription(name); s.sub.IsReplicator() && to == cluster {
 			return name
@@ -138,9 +137,9 @@ func (r *Replication) nameFor(cluster string) string {
 }
 
 // Subscribe connects the replicator to a cluster. It gets the entries as they are stored, and no limit of consumers applies to
-// it. done is as for Topic.Subscribe.
+// it. done is as for Subscriptions.Subscribe.
 func (r *Replication) Subscribe(cluster string, sink subscription.ReplicatorSink, done func(*subscription.Consumer, error)) {
-	if err := r.topic.ready(); err != nil {
+	if err := r.ready(); err != nil {
 		done(nil, err)
 		return
 	}
@@ -160,12 +159,12 @@ func (r *Replication) Subscribe(cluster string, sink subscription.ReplicatorSink
 
 // Executor returns the executor of the replicator to a cluster.
 func (r *Replication) Executor(cluster string) *executor.Executor {
-	return r.topic.executorOf(naming.ReplicatorSubscription(cluster))
+	return r.subs.executorOf(naming.ReplicatorSubscription(cluster))
 }
 
 // Clusters returns those for which the topic keeps a backlog.
 func (r *Replication) Clusters() (clusters []string) {
-	for name, s := range r.topic.subs.slots {
+	for name, s := range r.subs.slots {
 		cluster, _ := naming.ClusterOfSubscription(name)
 		if s.sub.IsReplicator() {
 			clusters = append(clusters, cluster)
@@ -176,23 +175,23 @@ func (r *Replication) Clusters() (clusters []string) {
 
 // Remove drops the backlog for a cluster, and closes its replicator's consumer.
 func (r *Replication) Remove(cluster string, done func(error)) {
-	r.topic.unsubscribe(UnsubscribeRequest{Subscription: r.nameFor(cluster), Force: true}, done)
+	r.subs.unsubscribe(UnsubscribeRequest{Subscription: r.nameFor(cluster), Force: true}, done)
 }
 
 // Backlog tells done whether any replicator has one.
 func (r *Replication) Backlog(done func(bool)) {
-	subs := slices.DeleteFunc(r.topic.subs.list(false), func(s *subscription.Subscription) bool { return !s.IsReplicator() })
-	collect(&r.topic.subs, subs, func(s *subscription.Subscription, done func(bool, error)) { done(s.BacklogEntries() > 0, nil) },
+	subs := slices.DeleteFunc(r.subs.list(false), func(s *subscription.Subscription) bool { return !s.IsReplicator() })
+	collect(r.subs, subs, func(s *subscription.Subscription, done func(bool, error)) { done(s.BacklogEntries() > 0, nil) },
 		func(has map[*subscription.Subscription]bool, _ error) {
 			done(slices.Contains(slices.Collect(maps.Values(has)), true))
 		})
 }
 
 // Last returns the topic's last entry. Any goroutine.
-func (r *Replication) Last() ledger.Position { return r.topic.log.LastConfirmed() }
+func (r *Replication) Last() ledger.Position { return r.log.LastConfirmed() }
 
 // HasProducers reports that one of this cluster is connected.
-func (r *Replication) HasProducers() bool { return r.topic.producers.len() > 0 }
+func (r *Replication) HasProducers() bool { return r.producers.len() > 0 }
 
 func (r *Replication) producerAdded(p *Producer) {
 	if r.OnProducer != nil && p.inbound == nil {
@@ -214,7 +213,7 @@ func (r *Replication) SetAccepted(cluster string) {
 }
 
 // Running reports that the topic is open and not closing.
-func (r *Replication) Running() bool { return r.topic.isRunning() }
+func (r *Replication) Running() bool { return r.isRunning() }
 
 // Snapshots returns those of the replicated subscriptions. The caller may change them.
 func (r *Replication) Snapshots() *replication.Snapshots { return &r.state.Snapshots }
@@ -267,7 +266,7 @@ func (r *Replication) stopReplicating(name string) {
 
 // subscription returns a durable one of the topic's clients.
 func (r *Replication) subscription(name string) (*subscription.Subscription, error) {
-	subs, err := r.topic.subs.namedPersistent(name)
+	subs, err := r.subs.namedPersistent(name)
 	switch {
 	case err != nil:
 		return nil, err
@@ -281,10 +280,10 @@ func (r *Replication) subscription(name string) (*subscription.Subscription, err
 
 // Acknowledged gives done the position up to which each replicated subscription has acknowledged everything.
 func (r *Replication) Acknowledged(done func(map[string]ledger.Position)) {
-	subs := slices.DeleteFunc(r.topic.subs.list(false), func(s *subscription.Subscription) bool {
+	subs := slices.DeleteFunc(r.subs.list(false), func(s *subscription.Subscription) bool {
 		return !r.state.Replicated[s.Name()]
 	})
-	collect(&r.topic.subs, subs, func(s *subscription.Subscription, done func(ledger.Position, error)) {
+	collect(r.subs, subs, func(s *subscription.Subscription, done func(ledger.Position, error)) {
 		done(s.Acknowledged(), nil)
 	},
 		func(marks map[*subscription.Subscription]ledger.Position, _ error) {
@@ -298,10 +297,10 @@ func (r *Replication) Acknowledged(done func(map[string]ledger.Position)) {
 
 // Follow moves a subscription forward to where it is in another cluster. A missing one is created, as a replicated one.
 func (r *Replication) Follow(name string, to ledger.Position, done func(error)) {
-	t := r.topic
-	if t.subs.slots[name] == nil {
-		t.CreateSubscription(name, ledger.Earliest, nil, func(err error) {
-			if err != nil || t.managed == nil {
+	if r.subs.slots[name] == nil {
+		start := cursor.Options{Name: name, Durable: true, Initial: ledger.Earliest}
+		r.subs.createDurable(start, r.opts.MaxSubscriptionsPerTopic, func(err error) {
+			if err != nil || r.managed == nil {
 				done(err)
 				return
 			}
@@ -317,23 +316,7 @@ func (r *Replication) Follow(name string, to ledger.Position, done func(error)) 
 	case r.Last().Less(to):
 		done(fmt.Errorf("%w: %s is behind the last message, %s", refusal.ErrNoEntry, to, r.Last()))
 	default:
-		t.subs.forEach([]*subscription.Subscription{s},
+		r.subs.forEach([]*subscription.Subscription{s},
 			func(s *subscription.Subscription, done func(error)) { s.SkipTo(to, done) }, done)
 	}
-}
-
-// checkNotReplicator refuses a client the name of a replicator's subscription, unless an older build has given it to consumers.
-func (t *Topic) checkNotReplicator(name string) error {
-	if s := t.subs.slots[name]; s != nil && !s.sub.IsReplicator() {
-		return nil
-	}
-	if _, reserved := naming.ClusterOfSubscription(name); reserved {
-		return errReplicators(name)
-	}
-	return nil
-}
-
-func errReplicators(name string) error {
-	return fmt.Errorf("the subscription %q is a replicator's, which comes and goes with the replication clusters: %w", name,
-		refusal.ErrNotAllowed)
 }

@@ -38,13 +38,13 @@ type inboundCounters struct {
 }
 
 func (r *Replication) recoverSources(done func(error)) {
-	m, from := r.topic.managed, r.state.At
+	m, from := r.managed, r.state.At
 	r.state.At = m.LastConfirmed()
 	if len(r.state.Sources) == 0 {
 		done(nil)
 		return
 	}
-	m.Scan(r.topic.exec, m.Next(from), func(e ledger.Entry) bool {
+	m.Scan(r.exec, m.Next(from), func(e ledger.Entry) bool {
 		origin, published := replication.StoredOrigin(e.Payload.Data)
 		if w := r.state.Sources[string(origin.Cluster)]; w != nil && origin.HasPosition {
 			w.Recover(origin.Position, e.Position, published)
@@ -56,13 +56,13 @@ func (r *Replication) recoverSources(done func(error)) {
 // Expect must succeed before another cluster's replicator is added as a producer. It stores that the topic has a watermark for
 // that cluster, so that the next owner looks for its entries. log is the replicator's replication.KeyLog, or "".
 func (r *Replication) Expect(cluster, log string, done func(error)) {
-	t, w := r.topic, r.state.Sources[cluster]
-	switch err := t.ready(); {
-	case err != nil || t.managed == nil:
+	w := r.state.Sources[cluster]
+	switch err := r.ready(); {
+	case err != nil || r.managed == nil:
 		done(err)
 		return
 	case w == nil && len(r.state.Sources) == maxSources:
-		done(fmt.Errorf("%s has had replicators of %d clusters: %w", t.fullName, maxSources, refusal.ErrNotAllowed))
+		done(fmt.Errorf("%s has had replicators of %d clusters: %w", r.fullName, maxSources, refusal.ErrNotAllowed))
 		return
 	case w == nil:
 		if r.state.Sources == nil {
@@ -71,7 +71,7 @@ func (r *Replication) Expect(cluster, log string, done func(error)) {
 		w = &replication.Watermark{Stored: ledger.Earliest}
 		r.state.Sources[cluster] = w
 	case w.Log != log:
-		t.env.Logger.Info("another topic replicates under a known cluster's name, so its positions count anew", "cluster", cluster)
+		r.logger.Info("another topic replicates under a known cluster's name, so its positions count anew", "cluster", cluster)
 		if w.Log != "" && log != "" { // geminga migrate names no log when it sends a cluster's entries
 			w.Since = r.next()
 		}
@@ -87,7 +87,7 @@ func (r *Replication) Expect(cluster, log string, done func(error)) {
 // ResetSource forgets how far the topic has got with a cluster's entries, so that it takes earlier ones again.
 func (r *Replication) ResetSource(cluster string, done func(error)) {
 	w := r.state.Sources[cluster]
-	if _, err := r.topic.managedLedger(); err != nil || w == nil {
+	if _, err := r.managedLedger(); err != nil || w == nil {
 		done(err)
 		return
 	}
@@ -121,17 +121,17 @@ func (r *Replication) connect(cluster string, p *Producer) {
 
 // admit decides on a message of a replicator.
 func (r *Replication) admit(m *Message, f *inFlight) {
-	t, p, in := r.topic, m.Producer, m.Producer.inbound
+	p, in := m.Producer, m.Producer.inbound
 	switch {
 	case m.Marker:
 		f.barrier, f.marker = true, true
 		in.markers.Push(bytes.Clone(m.Payload.Data))
-	case t.name.Local == naming.ChangeEventsTopic:
+	case r.name.Local == naming.ChangeEventsTopic:
 		f.barrier = true
 	case m.Refused != 0 && !r.isMovedBacklog(m):
 		// A later entry would raise the watermark, and this one would count as a duplicate when it comes again.
 		f.refused, f.barrier = m.Refused, true
-		t.producers.remove(p)
+		r.producers.remove(p)
 		p.drained = func() { p.out.sink.CloseProducer(p.ID) }
 	case m.BySource && in.watermark != nil:
 		r.admitBySource(m, f)
@@ -139,7 +139,7 @@ func (r *Replication) admit(m *Message, f *inFlight) {
 }
 
 func (r *Replication) admitBySource(m *Message, f *inFlight) {
-	in, source, log := m.Producer.inbound, m.source(), r.topic.env.Logger
+	in, source, log := m.Producer.inbound, m.source(), r.logger
 	switch in.watermark.Admit(source, m.PublishTime) {
 	case replication.Duplicate:
 		if !in.repeated {
@@ -201,7 +201,7 @@ func (r *Replication) completed(f *inFlight, now time.Time) {
 	}
 	if f.marker {
 		entry := in.markers.Pop()
-		r.topic.exec.PostFunc(func() {
+		r.exec.PostFunc(func() {
 			if r.OnMarker != nil && r.Running() {
 				r.OnMarker(in.cluster, entry)
 			}
@@ -215,6 +215,6 @@ func (r *Replication) entriesStored(n int64, last ledger.Position) {
 	r.unsaved += n
 	if r.unsaved >= checkpointEntries && len(r.state.Sources) > 0 {
 		r.unsaved = 0
-		r.topic.managed.SaveCheckpoint()
+		r.managed.SaveCheckpoint()
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // BeginMove makes the topic keep a replication.Move. backlog is the last entry that the other cluster has now.
 func (r *Replication) BeginMove(cluster string, backlog ledger.Position, done func(*replication.MoveStats, error)) {
-	if _, err := r.topic.managedLedger(); err != nil {
+	if _, err := r.managedLedger(); err != nil {
 		done(nil, err)
 		return
 	}
@@ -23,9 +23,9 @@ func (r *Replication) BeginMove(cluster string, backlog ledger.Position, done fu
 
 // untouchedBy returns the subscriptions that cannot have passed an entry which is also in a cluster: all of them, or none.
 func (r *Replication) untouchedBy(cluster string) map[string]*replication.Passed {
-	all, slots := map[string]*replication.Passed{}, r.topic.subs.slots
+	all, slots := map[string]*replication.Passed{}, r.subs.slots
 	exchanges := r.state.Sources[cluster] != nil || slots[r.nameFor(cluster)] != nil
-	if exchanges && r.topic.LedgerStats().Entries > 0 {
+	if exchanges && r.log.Stats().Entries > 0 {
 		return all
 	}
 	for name, s := range slots {
@@ -38,7 +38,7 @@ func (r *Replication) untouchedBy(cluster string) map[string]*replication.Passed
 
 // EndMove forgets the move from a cluster.
 func (r *Replication) EndMove(cluster string, done func(error)) {
-	if _, err := r.topic.managedLedger(); err != nil || r.moveFrom(cluster) == nil {
+	if _, err := r.managedLedger(); err != nil || r.moveFrom(cluster) == nil {
 		done(err)
 		return
 	}
@@ -106,7 +106,7 @@ func (r *Replication) Carry(request CarryRequest, done func(Carried, error)) {
 	if w := r.state.Sources[c.Cluster]; w != nil {
 		c.since, reached = w.Since, !w.Stored.Less(c.To)
 	}
-	collectOne(&r.topic.subs, c.Subscription, c.run, func(result Carried, err error) {
+	collectOne(r.subs, c.Subscription, c.run, func(result Carried, err error) {
 		result.Reached = reached
 		if err != nil || !r.noteCarried(c, result) {
 			done(result, err)

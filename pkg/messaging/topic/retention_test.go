@@ -67,7 +67,7 @@ func TestLastLedgerIsFreedWhenTheTopicOpens(t *testing.T) {
 		b.stores("opened", 0)
 		b.publish(3, 0)
 		b.acknowledgeAll()
-		b.do(b.topic.Trim)
+		b.do(b.topic.Trimmer().Trim)
 		b.stores("trimmed on request", 0)
 	})
 }
@@ -85,7 +85,7 @@ func TestLastLedgerWaitsForReaders(t *testing.T) {
 				b.mustOpen()
 			}
 			b.pass(239 * time.Minute)
-			b.do(b.topic.Trim)
+			b.do(b.topic.Trimmer().Trim)
 			b.stores("while its ledger could be open", 3)
 			b.pass(4 * time.Minute)
 			b.stores("afterwards", 0)

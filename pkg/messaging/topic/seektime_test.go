@@ -35,7 +35,7 @@ func (w *world) sendAt(p *Producer, times ...uint64) {
 			Producer: p, SequenceID: uint64(i), Messages: 1, PublishTime: at, Payload: ledger.Payload{Data: b},
 		})
 	}
-	w.on(func() { p.topic.Publish(batch, time.Now()) })
+	w.on(func() { w.topic.Publish(batch, time.Now()) })
 }
 
 func (w *world) seekTime(c *subscription.Consumer, at uint64) error {

@@ -25,17 +25,3 @@ func (b *BacklogMonitor) expireShares(done func(error)) {
 		s.ExpireBacklog(last, func(_ bool, err error) { done(err) })
 	}, done)
 }
-
-// bytesBeyondRetention returns the part of a backlog that retention would delete.
-func (t *Topic) bytesBeyondRetention(backlogBytes int64) int64 {
-	last, found := t.managed.BeyondRetention()
-	if !found {
-		return 0
-	}
-	return max(0, backlogBytes-t.managed.BytesAfter(last))
-}
-
-// KeepsNewMessages reports that a retention, a durable subscription or one of Kafka's groups would keep a new message.
-func (t *Topic) KeepsNewMessages() bool {
-	return t.managed != nil && (t.managed.Retains() || len(t.subs.list(false)) > 0 || t.kafka.HasGroups())
-}

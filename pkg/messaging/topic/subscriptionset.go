@@ -3,8 +3,11 @@ package topic
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/ratelimit"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
@@ -13,16 +16,13 @@ import (
 
 // subscriptionSet opens, finds and removes the subscriptions of a topic. It runs on the topic's executor.
 type subscriptionSet struct {
-	topicName  string
-	persistent bool
-	exec       *executor.Executor
-	log        messageLog
+	*core
+	pool *executor.Pool // runs the subscriptions
 
-	create  func(name string, durable bool) *subscription.Subscription
-	ready   func() error // Topic.ready
-	changed func()       // called when a slot has finished opening or is gone
+	changed func() // called when a slot has finished opening or is gone
 	removed func(name string)
 
+	env   subscription.Env // shared by the subscriptions
 	slots map[string]*slot
 }
 
@@ -105,16 +105,16 @@ func (ss *subscriptionSet) ofClients() (n int) {
 // checkLimit returns an error if another subscription would exceed maxSubscriptionsPerTopic.
 func (ss *subscriptionSet) checkLimit(limit int) error {
 	if limit > 0 && ss.ofClients() >= limit {
-		return fmt.Errorf("%s has %d subscriptions: %w", ss.topicName, limit, refusal.ErrNotAllowed)
+		return fmt.Errorf("%s has %d subscriptions: %w", ss.fullName, limit, refusal.ErrNotAllowed)
 	}
 	return nil
 }
 
 // open adds a subscription and starts opening its cursor. The slot is still opening when open returns.
 func (ss *subscriptionSet) open(o cursor.Options) *slot {
-	s := &slot{name: o.Name, durable: o.Durable, sub: ss.create(o.Name, o.Durable)}
+	s := &slot{name: o.Name, durable: o.Durable, sub: ss.newSubscription(o.Name, o.Durable)}
 	ss.slots[o.Name] = s
-	if !ss.persistent {
+	if !ss.name.IsPersistent() {
 		s.sub.OpenNonPersistent(o.Properties)
 		ss.exec.PostFunc(func() { ss.opened(s, nil) })
 		return s
@@ -224,7 +224,7 @@ func (ss *subscriptionSet) named(name string) ([]*subscription.Subscription, err
 	case name == "":
 		return ss.list(false), nil
 	case s == nil || s.state != slotOpen:
-		return nil, fmt.Errorf("%q of %s: %w", name, ss.topicName, refusal.ErrNoSubscription)
+		return nil, fmt.Errorf("%q of %s: %w", name, ss.fullName, refusal.ErrNoSubscription)
 	default:
 		return []*subscription.Subscription{s.sub}, nil
 	}
@@ -239,8 +239,117 @@ func (ss *subscriptionSet) namedPersistent(name string) ([]*subscription.Subscri
 }
 
 func (ss *subscriptionSet) checkPersistent() error {
-	if !ss.persistent {
-		return fmt.Errorf("%s: %w", ss.topicName, refusal.ErrNonPersistent)
+	if !ss.name.IsPersistent() {
+		return fmt.Errorf("%s: %w", ss.fullName, refusal.ErrNonPersistent)
 	}
 	return nil
+}
+
+func (ss *subscriptionSet) newSubscription(name string, durable bool) *subscription.Subscription {
+	_, reserved := naming.ClusterOfSubscription(name)
+	return subscription.New(&ss.env, ss.executorOf(name), &ss.opts.Subscriptions, subscription.Identity{
+		Name:       name,
+		Durable:    durable,
+		Replicator: reserved && (ss.managed == nil || !ss.managed.HasConsumersCursor(name)),
+		Terminated: ss.log.Terminated(),
+	})
+}
+
+func (ss *subscriptionSet) executorOf(name string) *executor.Executor {
+	return ss.pool.For(ss.fullName + "/" + strings.TrimRight(name, naming.NameTaken))
+}
+
+// checkNotReplicator refuses a client the name of a replicator's subscription, unless an older build has given it to consumers.
+func (ss *subscriptionSet) checkNotReplicator(name string) error {
+	if s := ss.slots[name]; s != nil && !s.sub.IsReplicator() {
+		return nil
+	}
+	if _, reserved := naming.ClusterOfSubscription(name); reserved {
+		return errReplicators(name)
+	}
+	return nil
+}
+
+func errReplicators(name string) error {
+	return fmt.Errorf("the subscription %q is a replicator's, which comes and goes with the replication clusters: %w", name,
+		refusal.ErrNotAllowed)
+}
+
+func (ss *subscriptionSet) createDurable(o cursor.Options, limit int, done func(error)) {
+	name := o.Name
+	if err := cmp.Or(ss.checkNotReplicator(name), ss.ready()); err != nil {
+		done(err)
+		return
+	}
+	if !ss.name.IsPersistent() {
+		done(nil) // a subscription without consumers has no state
+		return
+	}
+	ss.uses++
+	s := ss.slots[name]
+	if s == nil {
+		if err := ss.checkLimit(limit); err != nil {
+			done(err)
+			return
+		}
+		s = ss.open(o)
+	}
+	switch {
+	case !s.durable:
+		done(fmt.Errorf("%q is a subscription with durable=false: %w", name, refusal.ErrNotAllowed))
+	case s.state == slotOpen:
+		done(nil)
+	default:
+		s.await(func() { ss.createDurable(o, limit, done) }, done)
+	}
+}
+
+func (ss *subscriptionSet) unsubscribe(r UnsubscribeRequest, done func(error)) {
+	if err := ss.ready(); err != nil {
+		done(err)
+		return
+	}
+	s := ss.slots[r.Subscription]
+	switch {
+	case s == nil:
+		if !ss.dropCompacted(r.Subscription, done) {
+			done(fmt.Errorf("%q: %w", r.Subscription, refusal.ErrNoSubscription))
+		}
+		return
+	case s.state != slotOpen:
+		s.await(func() { ss.unsubscribe(r, done) }, done)
+		return
+	}
+	s.sub.Executor().PostFunc(func() {
+		err := s.sub.Unsubscribe(r.Consumer, r.Force)
+		ss.exec.PostFunc(func() {
+			if err == nil && s.state != slotOpen {
+				err = refusal.ErrNotReady // the topic is closing: the subscription stays
+			}
+			if err != nil {
+				done(err)
+				return
+			}
+			ss.remove(s, done)
+		})
+	})
+}
+
+// dropCompacted deletes the compacted ledger if the subscription to delete stands for it, and reports whether it does.
+func (ss *subscriptionSet) dropCompacted(name string, done func(error)) bool {
+	if name != naming.CompactionSubscription || ss.managed == nil || ss.managed.Compacted() == nil {
+		return false
+	}
+	done = ss.untilClosed(done)
+	ss.managed.DropCompacted(func() { done(nil) })
+	return true
+}
+
+// configure passes new options on to the subscriptions.
+func (ss *subscriptionSet) configure(o *subscription.Options) {
+	shared := ratelimit.WithRate(ss.env.DispatchRate.Load(), o.DispatchRatePerTopic)
+	ss.env.DispatchRate.Store(shared)
+	for _, s := range ss.slots {
+		s.sub.Executor().PostFunc(func() { s.sub.Configure(o, shared) })
+	}
 }

@@ -1,9 +1,7 @@
 package topic
 
 import (
-	"cmp"
 	"encoding/json"
-	"slices"
 	"time"
 
 	"geminga/pkg/messaging/kafkareaders"
@@ -12,7 +10,6 @@ import (
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/executor"
 )
 
 // Summary is what a topic stores when it is closed cleanly. It lets a broker show the backlog of a closed topic, and tell when
@@ -81,98 +78,65 @@ func DecodeSummary(value []byte) *Summary {
 	return info.Summary
 }
 
-// Summary returns what Close has stored, or nil.
-func (t *Topic) Summary() *Summary {
-	if t.state != ended || t.closing.lost != nil {
-		return nil
-	}
-	return t.closing.summary
-}
+// summarizer writes the Summary when the topic closes, and reads the previous owner's when it opens.
+type summarizer struct {
+	*core
+	subs    *subscriptionSet
+	kafka   *KafkaLog
+	usage   *Usage
+	trimmer *Trimmer
+	offload *Offloader
 
-// removalPoll is how often Enforce looks whether the subscriptions that it has expired are gone.
-const removalPoll = 5 * time.Millisecond
-
-// Enforce applies TTL, subscription expiry, quotas and retention now, without waiting for their next checks. done runs on the
-// topic's executor.
-func (t *Topic) Enforce(done func(error)) {
-	if _, err := t.managedLedger(); err != nil {
-		done(err)
-		return
-	}
-	b, uses := &t.backlog, t.usage.count
-	steps := []func(func(error)){b.expireSubscriptions, b.CheckQuotas, b.expireShares, t.Trim, t.measureGroups}
-	if b.rules.TTL > 0 {
-		steps = slices.Insert(steps, 1, b.checkTTL)
-	}
-	steps = append(steps, t.managed.AwaitEstimates) // for the summary, if the last owner has crashed
-	var next func(error)
-	next = func(err error) {
-		if err = cmp.Or(err, t.ready()); err != nil || len(steps) == 0 {
-			t.usage.enforced, t.usage.enforcedAt = err == nil, uses
-			done(err)
-			return
-		}
-		step := steps[0]
-		steps = steps[1:]
-		if !t.subs.allOpen() { // an expired subscription keeps its ledgers until it is removed
-			t.exec.After(removalPoll, executor.Func(func() {
-				steps = slices.Insert(steps, 0, step)
-				next(nil)
-			}))
-			return
-		}
-		step(next)
-	}
-	next(nil)
+	resumed bool     // the topic has been recovered; else it has nothing to summarize
+	summary *Summary // from begin on; nil: none is stored
 }
 
 // resumePeriods continues the periods of inactivity that had begun before the topic was closed. The subscriptions have not run
 // yet.
-func (t *Topic) resumePeriods() {
+func (sm *summarizer) resumePeriods() {
 	var before Summary
-	if t.managed == nil {
+	sm.resumed = true
+	if sm.managed == nil {
 		return
 	}
-	if json.Unmarshal(t.managed.Summary(), &before) != nil {
-		t.kafka.Resume(nil)
+	if json.Unmarshal(sm.managed.Summary(), &before) != nil {
+		sm.kafka.readers.Resume(nil)
 		return
 	}
-	t.kafka.Resume(&before.Kafka)
+	sm.kafka.readers.Resume(&before.Kafka)
 	if before.UnusedSince != 0 {
-		t.usage.since = time.UnixMilli(before.UnusedSince)
+		sm.usage.since = time.UnixMilli(before.UnusedSince)
 	}
-	for _, s := range t.subs.list(false) {
+	for _, s := range sm.subs.list(false) {
 		if since := before.Subscriptions[s.Name()].IdleSince; since != 0 {
 			s.Executor().PostFunc(func() { s.SetIdleSince(time.UnixMilli(since)) })
 		}
 	}
 }
 
-// beginSummary notes what needs open cursors.
-func (t *Topic) beginSummary() {
-	m, u := t.managed, &t.usage
-	if m == nil || !u.opened {
+// begin notes what needs open cursors.
+func (sm *summarizer) begin() {
+	m := sm.managed
+	if m == nil || !sm.resumed {
 		return
 	}
-	s := &Summary{Checked: u.enforced && u.enforcedAt == u.count, Subscriptions: map[string]SubscriptionSummary{}}
+	s := &Summary{Checked: sm.trimmer.enforcedLast(), Subscriptions: map[string]SubscriptionSummary{}}
 	s.Retention.Time, s.Retention.Bytes = m.Retention()
-	s.Retention.Compaction = t.opts.CompactionThreshold > 0
+	s.Retention.Compaction = sm.opts.CompactionThreshold > 0
 	due, ok := m.TrimDue()
 	if ok {
-		due, ok = t.kafka.TrimDue(due)
+		due, ok = sm.kafka.readers.TrimDue(due)
 	}
 	if ok {
 		s.TrimDue = due.UnixMilli()
 	}
-	t.summarizeOffload(s)
-	s.ReadByOffset, s.Kafka = t.mayHaveGivenOffsets(), t.kafka.Summary()
-	if t.env.Groups != nil {
-		s.Kafka.TopicID = t.env.Groups.TopicID()
+	sm.offload.summarize(s)
+	s.ReadByOffset, s.Kafka = sm.kafka.mayHaveGivenOffsets(), sm.kafka.readers.Summary()
+	if sm.kafka.groups != nil {
+		s.Kafka.TopicID = sm.kafka.groups.TopicID()
 	}
-	if u.count == u.seen {
-		s.UnusedSince = topicstats.Millis(u.since)
-	}
-	t.closing.summary = s
+	s.UnusedSince = topicstats.Millis(sm.usage.unusedSince())
+	sm.summary = s
 }
 
 // summarize runs on the subscription's executor.
@@ -188,11 +152,19 @@ func summarize(s *subscription.Subscription) SubscriptionSummary {
 	}
 }
 
-// storeSummary hands the summary to the log, when the subscriptions have added theirs.
-func (t *Topic) storeSummary() {
-	m, s := t.managed, t.closing.summary
-	if s == nil || t.closing.remove || t.closing.lost != nil {
-		t.closing.summary = nil
+// add takes the summary of a subscription that has been closed.
+func (sm *summarizer) add(s *subscription.Subscription, summary SubscriptionSummary) {
+	if sm.summary != nil && s.Durable() {
+		sm.summary.Subscriptions[s.Name()] = summary
+	}
+}
+
+func (sm *summarizer) discard() { sm.summary = nil }
+
+// store hands the summary to the log, when the subscriptions have added theirs.
+func (sm *summarizer) store() {
+	m, s := sm.managed, sm.summary
+	if s == nil {
 		return
 	}
 	for name, sub := range s.Subscriptions {
@@ -200,11 +172,11 @@ func (t *Topic) storeSummary() {
 			sub.OldestStored = topicstats.Millis(m.StoredAt(sub.first))
 		}
 		if sub.share != nil {
-			sub.ShareLag = new(sub.share.Lag(t.endOfMessages(), sub.Backlog, t.gaps()))
+			sub.ShareLag = new(sub.share.Lag(sm.kafka.endOfMessages(), sub.Backlog, sm.gaps()))
 			sub.DeadLettersWaiting = sub.share.DeadLettersWaiting
 		}
 		if sub.share != nil && *sub.ShareLag > 0 {
-			sub.BytesBeyondRetention = t.bytesBeyondRetention(sub.BacklogBytes)
+			sub.BytesBeyondRetention = sm.bytesBeyondRetention(sub.BacklogBytes)
 		}
 		s.Subscriptions[name] = sub
 		cluster, _ := naming.ClusterOfSubscription(name)
@@ -220,8 +192,8 @@ func (t *Topic) storeSummary() {
 	stats := m.Stats()
 	s.Bytes = max(stats.Bytes, stats.Entries) // a topic whose size is not known yet must not pass for empty
 	s.Replicas = m.Activity(time.Now()).Replicas
-	if t.offsets != nil {
-		s.EndOffset = t.offsets.endOfMessages()
+	if sm.kafka.offsets != nil {
+		s.EndOffset = sm.kafka.offsets.endOfMessages()
 	}
 	s.Uncompacted = s.Bytes
 	if m.Compacted() != nil {

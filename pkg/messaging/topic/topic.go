@@ -9,15 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/messaging/dedup"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/ratelimit"
-	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txn"
@@ -86,52 +82,16 @@ type messageLog interface {
 	Delete(done func(error))
 }
 
-type topicState uint8
-
-const (
-	opening topicState = iota
-	running
-	draining // no new sends; those in flight are being answered
-	ending   // subscriptions and log are being closed
-	ended
-)
-
-// Topic is a topic that this broker owns. It holds the life cycle, connects producers and consumers, and hands out the
-// parts that serve other requests. All methods run on its executor.
+// Topic is a topic that this broker owns. It opens, configures and closes its parts, and passes messages through them. Other
+// requests go to a part directly; see parts.go. All methods run on its executor.
 //
 //	opening ──▶ running ──Close──▶ draining ──all sends answered──▶ ending ──cursors, log closed──▶ ended
 //	                └─────────Lost: nothing completes any more────────▲
 type Topic struct {
-	name     naming.TopicName
-	fullName string
-	env      Env
-	opts     *Options // current, see Configure; never changed, only replaced
-	exec     *executor.Executor
-	log      messageLog
-	managed  *managedledger.ManagedLedger // the same as log; nil: not persistent
-
-	producers  producerSet
-	publisher  publisher
-	dedup      *dedup.Deduplicator // nil: off
-	offsets    *offsetTracker      // nil: the topic has none
-	kafka      *kafkareaders.Set   // nil: not persistent
-	txns       txnTracker
-	subs       subscriptionSet
-	backlog    BacklogMonitor
-	finder     MessageFinder
-	admin      SubscriptionAdmin
-	compaction CompactionTracker
-	offload    offload.Tracker
-
-	replication Replication
-
-	subEnv subscription.Env
-
-	state       topicState
-	closing     closing
-	termination termination
-	sealed      bool // see Seal
-	usage       usage
+	core
+	parts
+	env     Env
+	closing closing
 }
 
 // Open recovers or creates a topic and its durable subscriptions; a non-persistent one starts empty. done runs on the topic's
@@ -151,21 +111,14 @@ func Open(env Env, name naming.TopicName, done func(*Topic, error)) {
 	if env.Scratch == nil {
 		env.Scratch = &Scratch{}
 	}
-	fullName := name.String()
-	t := &Topic{
-		name:      name,
-		fullName:  fullName,
-		env:       env,
-		opts:      &env.Options,
-		exec:      env.Ledger.Executor,
-		producers: newProducerSet(fullName, env.Ledger.Epoch),
+	t := &Topic{env: env}
+	t.core = core{
+		name: name, fullName: name.String(), exec: env.Ledger.Executor, logger: env.Logger.With("topic", name.String()),
+		metrics: env.Metrics, opts: &env.Options,
 	}
-	t.subEnv.DispatchRate.Store(ratelimit.WithRate(nil, env.Options.Subscriptions.DispatchRatePerTopic))
-	t.publisher.counts = publishCounters{opened: time.Now(), broker: env.Metrics}
-	t.env.Logger = env.Logger.With("topic", t.fullName)
 	t.env.Ledger.Listener = listener{t}
 	if !name.IsPersistent() {
-		t.setLog(&nonPersistentLog{exec: t.exec, listener: listener{t}, subs: &t.subs})
+		t.assemble(&nonPersistentLog{exec: t.exec, listener: listener{t}, subs: &t.subs})
 		t.exec.PostFunc(func() { t.opened(nil, done) })
 		return
 	}
@@ -175,33 +128,9 @@ func Open(env Env, name naming.TopicName, done func(*Topic, error)) {
 			return
 		}
 		t.managed = m
-		t.setLog(m)
+		t.assemble(m)
 		t.recover(func(err error) { t.opened(err, done) })
 	})
-}
-
-// setLog sets up the parts that need the log.
-func (t *Topic) setLog(log messageLog) {
-	t.log, t.publisher.log = log, log
-	t.txns.setUp(t)
-	t.setUpKafkaReaders()
-	t.setUpSubscriptionEnv()
-	t.replication.topic, t.publisher.replication = t, &t.replication
-	t.subs = subscriptionSet{
-		topicName: t.fullName, persistent: t.name.IsPersistent(), exec: t.exec, log: log, slots: map[string]*slot{},
-		create: t.newSubscription, ready: t.ready, changed: t.advanceClose, removed: t.replication.forget,
-	}
-	t.backlog = BacklogMonitor{
-		exec: t.exec, logger: t.env.Logger, managed: t.managed, subs: &t.subs, producers: &t.producers,
-		running: t.isRunning, rules: &t.opts.Backlog, kafka: t.kafka,
-	}
-	t.finder = MessageFinder{
-		topicName: t.fullName, exec: t.exec, log: log, managed: t.managed, names: t.env.Names, metrics: t.env.Metrics,
-		indexed: t.opts.AppendIndex || t.hasOffsets(), lastStored: &t.publisher.last, ready: t.ready, managedLedger: t.managedLedger,
-		judge: t.Judge, earlier: t.Earlier,
-	}
-	t.admin = SubscriptionAdmin{subs: &t.subs, finder: &t.finder, backlog: &t.backlog, managed: t.managed}
-	t.compaction = CompactionTracker{managed: t.managed, managedLedger: t.managedLedger, opts: t.opts}
 }
 
 // Key is the metadata key of a topic.
@@ -213,8 +142,8 @@ func Key(n naming.TopicName) string {
 // that order.
 func (t *Topic) recover(done func(error)) {
 	steps := []func(func(error)){
-		t.recoverDedup, t.endNumbering, t.recoverIndex, t.resumeOffsets, t.recoverOffsets, t.txns.recover, t.subs.recover,
-		t.replication.recover,
+		t.recoverDedup, t.kafka.endNumbering, t.kafka.recoverIndex, t.kafka.resumeOffsets, t.kafka.recoverOffsets, t.txns.recover,
+		t.subs.recover, func(done func(error)) { t.replication.recover(t.env.Replicators, done) },
 	}
 	var next func(error)
 	next = func(err error) {
@@ -230,33 +159,11 @@ func (t *Topic) recover(done func(error)) {
 }
 
 func (t *Topic) recoverDedup(done func(error)) {
-	if !t.opts.Dedup.Enabled {
+	if t.dedup == nil {
 		done(nil)
 		return
 	}
-	t.dedup = dedup.New(dedup.Env{
-		Ledger: &t.env.Ledger, TopicKey: Key(t.name), Log: t.managed, Logger: t.env.Logger, Running: t.isRunning,
-	}, &t.opts.Dedup)
-	t.publisher.dedup = t.dedup
 	t.dedup.Recover(done)
-}
-
-func (t *Topic) recoverIndex(done func(error)) {
-	t.publisher.brokerEntry = brokerEntryAppender{
-		timestamp: t.opts.AppendBrokerTimestamp, index: t.finder.indexed, offsets: t.hasOffsets(),
-	}
-	last := t.log.LastConfirmed()
-	if !t.finder.indexed || t.managed == nil {
-		done(nil)
-		return
-	}
-	offsets := t.managed.Offsets()
-	if last.Entry == ledger.NoEntry || offsets.Numbered && last.Ledger < offsets.FirstLedger || t.managed.Released(last.Ledger) {
-		t.publisher.brokerEntry.next = t.managed.NextIndex()
-		done(nil)
-		return
-	}
-	t.finder.inspectEntry(last, t.publisher.brokerEntry.continueAfter, done)
 }
 
 // opened starts the topic after recovery. If that failed, or the log was lost meanwhile, it closes what is open.
@@ -265,10 +172,10 @@ func (t *Topic) opened(err error, done func(*Topic, error)) {
 		t.Close(func(error) { done(nil, fmt.Errorf("open %s: %w", t.fullName, err)) })
 		return
 	}
-	t.state, t.usage.opened, t.backlog.opened = running, true, time.Now()
-	t.resumePeriods()
+	t.phase, t.backlog.opened = running, time.Now()
+	t.summarizer.resumePeriods()
 	if t.managed != nil {
-		t.applyKafkaOptions()
+		t.kafka.applyOptions()
 		t.managed.EstimateSizes()
 		t.managed.TrimToEnd(t.keeper())
 		t.offload.Configure(t.opts.Offload)
@@ -278,6 +185,15 @@ func (t *Topic) opened(err error, done func(*Topic, error)) {
 	done(t, nil)
 }
 
+// openedRestored stores what the first opening after a restore has read, so that no later one waits for the object store.
+func (t *Topic) openedRestored() {
+	t.txns.endRestored()
+	if r := t.managed.Restored(); r != nil && !r.Opened {
+		t.managed.SaveCheckpoint()
+		t.dedup.SnapshotNow(func() {})
+	}
+}
+
 func (t *Topic) keeper() managedledger.Keeper {
 	k := managedledger.Keeper{
 		NextIndex: func() uint64 { return t.publisher.brokerEntry.next },
@@ -285,56 +201,35 @@ func (t *Topic) keeper() managedledger.Keeper {
 
 		Replication: t.replication.checkpoint,
 	}
-	k.Transactions, k.Readers, k.HasGroups = t.txns.checkpoint, t.kafka.Need, t.kafka.HasGroups
-	if o := t.offsets; o != nil { // entries in flight do not count: if they are never stored, their offsets would be missing
+	k.Transactions, k.Readers, k.HasGroups = t.txns.checkpoint, t.kafka.readers.Need, t.kafka.readers.HasGroups
+	if o := t.kafka.offsets; o != nil { // entries in flight do not count: if they are never stored, their offsets would be missing
 		k.NextIndex, k.Checkpoint = func() uint64 { return uint64(o.tail.End) }, o.checkpoint
 	}
 	return k
 }
 
-// Finder returns the part that finds and reads stored messages.
-func (t *Topic) Finder() *MessageFinder { return &t.finder }
+// DispatchRate returns the limit that Kafka's consumers share with the subscriptions, or nil. Any goroutine.
+func (t *Topic) DispatchRate() *ratelimit.Limit { return t.subs.env.DispatchRate.Load() }
 
-// Subscriptions returns the part that administers subscriptions by name.
-func (t *Topic) Subscriptions() *SubscriptionAdmin { return &t.admin }
-
-// Backlog returns the part that enforces TTL and backlog quotas.
-func (t *Topic) Backlog() *BacklogMonitor { return &t.backlog }
-
-// Compaction returns the part that keeps track of compactions.
-func (t *Topic) Compaction() *CompactionTracker { return &t.compaction }
-
-// idle reports that nothing is connected and nothing is in flight.
-func (t *Topic) idle() bool {
-	return len(t.producers.byName) == 0 && t.publisher.idle() && !t.subs.hasConsumers()
+// CountFetched adds what Kafka's consumers have got to the counters of the topic and the broker. Any goroutine.
+func (t *Topic) CountFetched(messages, bytes int64) {
+	t.subs.env.Out.Add(messages, bytes)
+	t.metrics.Out.Add(messages, bytes)
 }
 
-func (t *Topic) isRunning() bool { return t.state == running }
-
-// accepting reports that the topic takes messages.
-func (t *Topic) accepting() bool {
-	return t.state == running && !t.termination.inProgress() && !t.sealed
-}
-
-// ready returns an error unless the topic accepts requests.
-func (t *Topic) ready() error {
-	t.exec.AssertCurrent()
-	if t.state != running {
-		return fmt.Errorf("%s: %w", t.fullName, refusal.ErrNotReady)
+// RestoredAt returns when the topic came from a backup, or the zero time.
+func (t *Topic) RestoredAt() time.Time {
+	if r := t.managed.Restored(); r != nil {
+		return time.UnixMilli(r.At)
 	}
-	return nil
+	return time.Time{}
 }
+
+// LedgerStats returns only the stats of the log, without waiting for the subscriptions.
+func (t *Topic) LedgerStats() managedledger.Stats { return t.log.Stats() }
 
 // listener implements managedledger.Listener, so that Topic need not export its methods.
 type listener struct{ t *Topic }
 
 func (l listener) Completed(ops []managedledger.Op, first ledger.Position) { l.t.completed(ops, first) }
 func (l listener) Lost(err error)                                          { l.t.lost(err) }
-
-// managedLedger returns the managed ledger, with an error unless the topic is persistent and running.
-func (t *Topic) managedLedger() (*managedledger.ManagedLedger, error) {
-	if t.managed == nil {
-		return nil, fmt.Errorf("%s: %w", t.fullName, refusal.ErrNonPersistent)
-	}
-	return t.managed, t.ready()
-}

@@ -166,7 +166,7 @@ func (w *world) producer(r ProducerRequest) (*Producer, int64, error) {
 	var last int64
 	var err error
 	w.on(func() {
-		w.topic.AddProducer(r, func(got *Producer, l int64, e error) { p, last, err = got, l, e })
+		w.topic.Producers().Add(r, func(got *Producer, l int64, e error) { p, last, err = got, l, e })
 	})
 	return p, last, err
 }
@@ -187,7 +187,7 @@ func (w *world) send(p *Producer, seqs ...uint64) {
 			Producer: p, SequenceID: s, Messages: 1, Payload: ledger.Payload{Data: entrytest.From(w.t, p.Name, s, 0)},
 		})
 	}
-	w.on(func() { p.topic.Publish(batch, time.Now()) })
+	w.on(func() { w.topic.Publish(batch, time.Now()) })
 }
 
 func (w *world) subscribe(r subscription.Request) (*subscription.Consumer, error) {
@@ -197,7 +197,7 @@ func (w *world) subscribe(r subscription.Request) (*subscription.Consumer, error
 	}
 	got := make(chan result, 1)
 	w.topic.exec.PostFunc(func() {
-		w.topic.Subscribe(r, func(c *subscription.Consumer, err error) { got <- result{c, err} })
+		w.topic.Subscriptions().Subscribe(r, func(c *subscription.Consumer, err error) { got <- result{c, err} })
 	})
 	res := <-got
 	synctest.Wait()
@@ -229,7 +229,7 @@ func (w *world) closeConsumer(c *subscription.Consumer) {
 
 func (w *world) unsubscribe(r UnsubscribeRequest) error {
 	got := make(chan error, 1)
-	w.topic.exec.PostFunc(func() { w.topic.Unsubscribe(r, func(err error) { got <- err }) })
+	w.topic.exec.PostFunc(func() { w.topic.Subscriptions().Unsubscribe(r, func(err error) { got <- err }) })
 	err := <-got
 	synctest.Wait()
 	return err
@@ -237,7 +237,7 @@ func (w *world) unsubscribe(r UnsubscribeRequest) error {
 
 func (w *world) stats() topicstats.Topic {
 	got := make(chan topicstats.Topic, 1)
-	w.topic.exec.PostFunc(func() { w.topic.Stats(topicstats.Options{}, func(s *topicstats.Topic) { got <- *s }) })
+	w.topic.exec.PostFunc(func() { w.topic.Stats().Collect(topicstats.Options{}, func(s *topicstats.Topic) { got <- *s }) })
 	return <-got
 }
 

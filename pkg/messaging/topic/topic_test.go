@@ -126,7 +126,7 @@ func TestProducerNames(t *testing.T) {
 		same(t, "send of the old registration", one.answers(), "1:dropped")
 		w.send(second, 0)
 		drained := 0
-		w.on(func() { w.topic.RemoveProducer(first, func() { drained++ }) })
+		w.on(func() { w.topic.Producers().Remove(first, func() { drained++ }) })
 		same(t, "drained", drained, 0)
 		w.release()
 		synctest.Wait()
@@ -279,7 +279,7 @@ func TestSubscribeWhileItEnds(t *testing.T) {
 					c.Close(nil)
 				}
 				w.topic.exec.PostFunc(func() {
-					w.topic.Subscribe(r, func(c *subscription.Consumer, err error) {
+					w.topic.Subscriptions().Subscribe(r, func(c *subscription.Consumer, err error) {
 						if err != nil {
 							t.Error(err)
 						}

@@ -22,10 +22,16 @@ import (
 // pageReads is how many pages of aborted transactions a recovery reads at a time.
 const pageReads = 32
 
-// txnTracker connects a topic's txnbuffer.Buffer to its log. It writes the markers, moves the read limit, and is restored from
+// Transactions connects a topic's txnbuffer.Buffer to its log. It writes the markers, moves the read limit, and is restored from
 // the snapshot in the ledger list and the entries after that. It runs on the topic's executor.
-type txnTracker struct {
-	topic       *Topic
+type Transactions struct {
+	*core
+	publisher   *publisher
+	subs        *subscriptionSet
+	termination *Termination
+	verifier    txn.Verifier            // nil: there are no coordinators
+	recovered   func(*txnbuffer.Buffer) // KafkaLog.transactionsRecovered
+
 	buffer      *txnbuffer.Buffer // nil until a transaction uses the topic
 	participant participant.Participant
 	last        ledger.Position // up to here the buffer has seen the log
@@ -34,7 +40,7 @@ type txnTracker struct {
 	commits, aborts  int64 // since the topic was opened
 	waitingForFormat []func()
 	unverified       int       // producers with messages that wait for a coordinator
-	ready            []Message // scratch
+	admitted         []Message // scratch
 	markers          *Producer // takes the receipts of markers
 	markerReceipts   markerSink
 
@@ -43,24 +49,23 @@ type txnTracker struct {
 	inUse   atomic.Bool // older builds refuse the topic
 }
 
-func (x *txnTracker) setUp(t *Topic) {
-	x.topic = t
+func (x *Transactions) setUp() {
 	x.participant.SetUp(participant.Env{
-		Exec: t.exec, Topic: t.fullName, Verify: t.env.Verify, Logger: t.env.Logger, UseTransactions: x.useFromAnywhere,
-		End: func(e txn.End) { t.EndTransaction(e, func(error) {}) },
+		Exec: x.exec, Topic: x.fullName, Verify: x.verifier, Logger: x.logger, UseTransactions: x.useFromAnywhere,
+		End: func(e txn.End) { x.End(e, func(error) {}) },
 	})
 }
 
-func (x *txnTracker) setBuffer(b *txnbuffer.Buffer) {
-	w := &x.topic.publisher
-	x.buffer, x.last, x.markers = b, x.topic.managed.LastConfirmed(), &Producer{out: &outbox{sink: &x.markerReceipts}}
+func (x *Transactions) setBuffer(b *txnbuffer.Buffer) {
+	w := x.publisher
+	x.buffer, x.last, x.markers = b, x.managed.LastConfirmed(), &Producer{out: &outbox{sink: &x.markerReceipts}}
 	w.txns, w.limitReads, w.stamp = b, x.moveLimit, make([]byte, 0, txnbuffer.MaxMessageStamp)
 	x.aborted.Store(b.Aborted())
 }
 
 // recover follows recoverOffsets.
-func (x *txnTracker) recover(done func(error)) {
-	m := x.topic.managed
+func (x *Transactions) recover(done func(error)) {
+	m := x.managed
 	if m == nil || m.Transactions() == nil {
 		done(nil)
 		return
@@ -90,7 +95,7 @@ func corrupt(err error) error {
 	return fmt.Errorf("%w: %w", logerror.ErrCorrupt, err)
 }
 
-func (x *txnTracker) loadPages(pages []ledger.Position, done func(error)) {
+func (x *Transactions) loadPages(pages []ledger.Position, done func(error)) {
 	n := min(len(pages), pageReads)
 	if n == 0 {
 		done(nil)
@@ -99,7 +104,7 @@ func (x *txnTracker) loadPages(pages []ledger.Position, done func(error)) {
 	var failed error
 	missing := n
 	for _, at := range pages[:n] {
-		x.topic.managed.Scan(x.topic.exec, at, func(e ledger.Entry) bool {
+		x.managed.Scan(x.exec, at, func(e ledger.Entry) bool {
 			failed = cmp.Or(failed, corrupt(x.buffer.LoadPage(entryformat.Stamp(e.Payload.Data))))
 			return false
 		}, func(err error) {
@@ -114,18 +119,16 @@ func (x *txnTracker) loadPages(pages []ledger.Position, done func(error)) {
 	}
 }
 
-func (x *txnTracker) replay(from ledger.Position, done func(error)) {
+func (x *Transactions) replay(from ledger.Position, done func(error)) {
 	var failed error
-	x.topic.managed.Scan(x.topic.exec, from, func(e ledger.Entry) bool {
+	x.managed.Scan(x.exec, from, func(e ledger.Entry) bool {
 		failed = x.note(e.Payload.Data, e.Position)
 		return failed == nil
 	}, func(err error) {
 		x.buffer.Resume()
 		x.commits, x.aborts = 0, 0
 		x.moveLimit()
-		if o := x.topic.offsets; o != nil {
-			o.advance(x.buffer)
-		}
+		x.recovered(x.buffer)
 		for _, o := range x.buffer.Open() {
 			x.participant.Join(o.ID, txn.Details{})
 		}
@@ -134,17 +137,17 @@ func (x *txnTracker) replay(from ledger.Position, done func(error)) {
 }
 
 // use calls then when the ledger list says that the topic has transactions, and never if the topic closes first.
-func (x *txnTracker) use(then func()) {
+func (x *Transactions) use(then func()) {
 	switch {
 	case x.inUse.Load():
 		then()
-	case x.topic.isRunning():
+	case x.isRunning():
 		x.waitingForFormat = append(x.waitingForFormat, then)
 		if x.buffer != nil {
 			return
 		}
 		x.setBuffer(txnbuffer.New())
-		x.topic.managed.UseTransactions(func() {
+		x.managed.UseTransactions(func() {
 			x.inUse.Store(true)
 			for _, then := range x.waitingForFormat {
 				then()
@@ -155,16 +158,16 @@ func (x *txnTracker) use(then func()) {
 }
 
 // useFromAnywhere is use for any goroutine.
-func (x *txnTracker) useFromAnywhere(then func()) {
+func (x *Transactions) useFromAnywhere(then func()) {
 	if x.inUse.Load() {
 		then()
 		return
 	}
-	x.topic.exec.PostFunc(func() { x.use(then) })
+	x.exec.PostFunc(func() { x.use(then) })
 }
 
 // stored takes the ops that the log has completed, before their receipts are sent and before cursors are woken.
-func (x *txnTracker) stored(ops []managedledger.Op, at ledger.Position) {
+func (x *Transactions) stored(ops []managedledger.Op, at ledger.Position) {
 	saving := x.entries >= checkpointEntries || x.bytes >= checkpointBytes
 	for i := range ops {
 		if !ops[i].Barrier {
@@ -175,11 +178,11 @@ func (x *txnTracker) stored(ops []managedledger.Op, at ledger.Position) {
 	}
 	x.moveLimit()
 	if !saving && (x.entries >= checkpointEntries || x.bytes >= checkpointBytes) {
-		x.topic.managed.SaveCheckpoint()
+		x.managed.SaveCheckpoint()
 	}
 }
 
-func (x *txnTracker) note(entry []byte, at ledger.Position) error {
+func (x *Transactions) note(entry []byte, at ledger.Position) error {
 	x.entries, x.bytes = x.entries+1, x.bytes+len(entry)
 	stamp := entryformat.Stamp(entry)
 	if stamp == nil {
@@ -197,48 +200,47 @@ func (x *txnTracker) note(entry []byte, at ledger.Position) error {
 
 // moveLimit must follow every change of the buffer's entries, stored or in flight. The log lets cursors read an entry a moment
 // before the topic hears that it is stored, so one in flight sets a limit too.
-func (x *txnTracker) moveLimit() {
+func (x *Transactions) moveLimit() {
 	limit := ledger.Latest
 	if open := x.buffer.Open(); len(open) > 0 {
 		limit = open[0].First.Preceding()
 	} else if x.buffer.Writing() {
 		limit = x.last
 	}
-	x.topic.managed.SetReadLimit(limit)
+	x.managed.SetReadLimit(limit)
 }
 
-func (x *txnTracker) checkpoint() *ledgerlist.Transactions {
+func (x *Transactions) checkpoint() *ledgerlist.Transactions {
 	x.entries, x.bytes = 0, 0
-	x.buffer.Trim(x.topic.managed.First().Ledger)
+	x.buffer.Trim(x.managed.First().Ledger)
 	return &ledgerlist.Transactions{At: x.last, Snapshot: x.buffer.Snapshot()}
 }
 
 // hasOpen reports that a transaction has written to the topic, or is about to, and has not ended.
-func (x *txnTracker) hasOpen() bool { return x.participant.Len() > 0 }
+func (x *Transactions) hasOpen() bool { return x.participant.Len() > 0 }
 
-// EndTransaction stores the outcome of a transaction's messages. It writes a marker even if it knows none: a later owner may have
+// End stores the outcome of a transaction's messages. It writes a marker even if it knows none: a later owner may have
 // them, and then the marker fails. done runs on the topic's executor, and must not call the topic.
-func (t *Topic) EndTransaction(e txn.End, done func(error)) {
-	if err := t.ready(); err != nil || t.managed == nil {
+func (x *Transactions) End(e txn.End, done func(error)) {
+	if err := x.ready(); err != nil || x.managed == nil {
 		done(err)
 		return
 	}
-	t.usage.count++
-	x := &t.txns
+	x.uses++
 	if !x.inUse.Load() {
-		retry := t.untilClosed(func(error) { t.EndTransaction(e, done) })
+		retry := x.untilClosed(func(error) { x.End(e, done) })
 		x.use(func() { retry(nil) })
 		return
 	}
 	x.participant.Ended(e)
-	if t.opts.ImportsFrom != "" && !x.buffer.MayWrite(e.ID) { // a marker would take the offset of one of the source's records
-		answer := t.untilClosed(done)
-		t.managed.ConfirmOwner(func() { answer(nil) })
+	if x.opts.ImportsFrom != "" && !x.buffer.MayWrite(e.ID) { // a marker would take the offset of one of the source's records
+		answer := x.untilClosed(done)
+		x.managed.ConfirmOwner(func() { answer(nil) })
 		return
 	}
 	stamp, control := x.buffer.End(e)
 	x.markerReceipts.waiting.Push(done)
-	t.publisher.addMarker(x.markers, t.publisher.brokerEntry.marker(e, stamp, control, time.Now().UnixMilli()))
+	x.publisher.addMarker(x.markers, x.publisher.brokerEntry.marker(e, stamp, control, time.Now().UnixMilli()))
 }
 
 // markerSink stands in for a connection, so that markers get receipts like messages.
@@ -262,55 +264,55 @@ func (s *markerSink) Receipts(rs []Receipt) {
 }
 
 // Judge says what an entry up to the read limit, or of the compacted ledger, is to readers. Any goroutine.
-func (t *Topic) Judge(entry []byte, at ledger.Position) txnbuffer.Verdict {
+func (x *Transactions) Judge(entry []byte, at ledger.Position) txnbuffer.Verdict {
 	if stamp := entryformat.Stamp(entry); stamp != nil {
-		return t.txns.aborted.Load().Judge(stamp, at)
+		return x.aborted.Load().Judge(stamp, at)
 	}
 	return txnbuffer.Committed
 }
 
 // Readable reports that no open transaction holds back the stored entry at a position. Ask before Judge. Any goroutine.
-func (t *Topic) Readable(at ledger.Position) bool {
-	return t.managed == nil || !t.managed.LastReadable().Less(at)
+func (x *Transactions) Readable(at ledger.Position) bool {
+	return x.managed == nil || !x.managed.LastReadable().Less(at)
 }
 
 // EndAcks stores the outcome of a transaction's acknowledgements on a subscription. done runs on the executor of either, and must
 // not call the topic.
-func (t *Topic) EndAcks(name string, e txn.End, done func(error)) {
-	switch s, err := t.subs.slots[name], t.ready(); {
-	case err != nil || t.managed == nil:
+func (x *Transactions) EndAcks(name string, e txn.End, done func(error)) {
+	switch s, err := x.subs.slots[name], x.ready(); {
+	case err != nil || x.managed == nil:
 		done(err)
-	case s == nil || !t.txns.inUse.Load():
+	case s == nil || !x.inUse.Load():
 		// The marker proves that no later owner has the subscription, and makes the format allow the cursor's notes.
-		t.EndTransaction(e, func(err error) {
+		x.End(e, func(err error) {
 			if err != nil || s == nil {
 				done(err)
 				return
 			}
-			t.exec.PostFunc(func() { t.EndAcks(name, e, done) })
+			x.exec.PostFunc(func() { x.EndAcks(name, e, done) })
 		})
 	case s.state != slotOpen:
-		s.await(func() { t.EndAcks(name, e, done) }, done)
+		s.await(func() { x.EndAcks(name, e, done) }, done)
 	default:
 		s.sub.Executor().PostFunc(func() { s.sub.EndAcks(e, done) })
 	}
 }
 
 // hasPageIn reports that every opening of the topic reads an entry of a ledger.
-func (x *txnTracker) hasPageIn(id ledger.ID) bool {
+func (x *Transactions) hasPageIn(id ledger.ID) bool {
 	return x.buffer != nil && slices.ContainsFunc(x.buffer.Pages(), func(p ledger.Position) bool { return p.Ledger == id })
 }
 
 // endRestored ends the transactions that a backup has caught open, as the backup says. No coordinator is asked: one of this
 // cluster may know a later outcome, for messages that the backup lacks.
-func (x *txnTracker) endRestored() {
-	restored := x.topic.managed.Restored()
+func (x *Transactions) endRestored() {
+	restored := x.managed.Restored()
 	if restored == nil || x.buffer == nil {
 		return
 	}
 	for _, o := range slices.Clone(x.buffer.Open()) {
 		if o.First.Ledger <= restored.Through {
-			x.topic.EndTransaction(txn.End{ID: o.ID, Commit: restored.Outcomes.Commits(o.ID.Most, o.ID.Least)}, func(error) {})
+			x.End(txn.End{ID: o.ID, Commit: restored.Outcomes.Commits(o.ID.Most, o.ID.Least)}, func(error) {})
 		}
 	}
 }

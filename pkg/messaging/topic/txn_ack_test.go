@@ -250,7 +250,7 @@ func (m *txnModel) step() {
 		m.connect()
 	case op < 19:
 		m.w.roll()
-		m.w.await(m.w.topic.Trim)
+		m.w.await(m.w.topic.Trimmer().Trim)
 	default:
 		m.w.close()
 		m.w.start()

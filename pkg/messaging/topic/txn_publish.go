@@ -44,8 +44,8 @@ type verification struct {
 
 // admit returns the messages of a batch that can be published now, and holds the others back. Each that claims a transaction then
 // has one that may write, or is refused. The result is valid until the next call.
-func (x *txnTracker) admit(batch []Message, read time.Time) []Message {
-	ready := x.ready[:0]
+func (x *Transactions) admit(batch []Message, read time.Time) []Message {
+	ready := x.admitted[:0]
 	for _, m := range batch {
 		p := m.Producer
 		q, ask := x.resolve(&m)
@@ -65,20 +65,20 @@ func (x *txnTracker) admit(batch []Message, read time.Time) []Message {
 		p.pending++
 		p.unverified.messages.Push(held)
 	}
-	x.ready = ready
+	x.admitted = ready
 	return ready
 }
 
 // resolve settles a message's claim if the topic can do that by itself. Otherwise it returns the question to ask.
-func (x *txnTracker) resolve(m *Message) (q txn.Question, ask bool) {
-	p, t := m.Producer, x.topic
+func (x *Transactions) resolve(m *Message) (q txn.Question, ask bool) {
+	p := m.Producer
 	switch {
 	case !m.Txn.InTxn:
 	case m.Refused != 0 || m.Marker || p.inbound != nil || p.removed || m.Txn.MayBeStale && m.Txn.ID == p.staleTxn:
 		m.Txn = Claim{}
-	case t.env.Verify == nil:
+	case x.verifier == nil:
 		m.refuse(refusal.NoTransactions)
-	case t.managed == nil:
+	case x.managed == nil:
 		m.refuse(refusal.NotPersistent)
 	case p.kafka:
 		return x.resolveKafka(m)
@@ -88,7 +88,7 @@ func (x *txnTracker) resolve(m *Message) (q txn.Question, ask bool) {
 	return q, false
 }
 
-func (x *txnTracker) resolveKafka(m *Message) (q txn.Question, ask bool) {
+func (x *Transactions) resolveKafka(m *Message) (q txn.Question, ask bool) {
 	h := kafkabatch.HeaderOf(m.Payload.Data)
 	if x.buffer != nil {
 		if id, epoch, ok := x.buffer.OfProducer(h.ProducerID); ok && h.ProducerEpoch <= epoch {
@@ -106,7 +106,7 @@ func (x *txnTracker) resolveKafka(m *Message) (q txn.Question, ask bool) {
 
 func (m *Message) refuse(r refusal.Reason) { m.Refused, m.Txn = r, Claim{} }
 
-func (x *txnTracker) verify(p *Producer, q txn.Question) *verification {
+func (x *Transactions) verify(p *Producer, q txn.Question) *verification {
 	u := p.unverified
 	if v := u.asking[q]; v != nil {
 		return v
@@ -130,7 +130,7 @@ func (x *txnTracker) verify(p *Producer, q txn.Question) *verification {
 	return v
 }
 
-func (x *txnTracker) decide(v *verification, i *participant.Inquiry, a txn.Answer) {
+func (x *Transactions) decide(v *verification, i *participant.Inquiry, a txn.Answer) {
 	v.refused = refusal.NotInTransaction
 	switch a.State {
 	case txn.Open:
@@ -152,10 +152,10 @@ func (x *txnTracker) decide(v *verification, i *participant.Inquiry, a txn.Answe
 }
 
 // release publishes the messages of a producer that wait no longer.
-func (x *txnTracker) release(p *Producer) {
-	u, t := p.unverified, x.topic
+func (x *Transactions) release(p *Producer) {
+	u := p.unverified
 	var read time.Time
-	accepting, ready := t.accepting(), x.ready[:0]
+	accepting, ready := x.termination.accepting(), x.admitted[:0]
 	for u.messages.Len() > 0 {
 		held := u.messages.Peek()
 		if held.of != nil && !held.of.answered {
@@ -170,18 +170,18 @@ func (x *txnTracker) release(p *Producer) {
 		p.unverified = nil
 		x.unverified--
 	}
-	t.publisher.publish(ready, read, accepting)
+	x.publisher.publish(ready, read, accepting)
 	for i := range ready {
 		ready[i].Payload.Release()
-		t.publisher.countAnswered(p)
+		x.publisher.countAnswered(p)
 	}
 	clear(ready)
-	x.ready = ready[:0]
-	t.publisher.flush()
+	x.admitted = ready[:0]
+	x.publisher.flush()
 }
 
 // settle applies a verification, if there is one, to a message that was held back. Its transaction may have ended meanwhile.
-func (x *txnTracker) settle(m *Message, v *verification) {
+func (x *Transactions) settle(m *Message, v *verification) {
 	if v != nil && v.refused == 0 {
 		m.Txn.ID = v.id
 	}
@@ -197,7 +197,7 @@ func (x *txnTracker) settle(m *Message, v *verification) {
 }
 
 // concerns reports that a batch has to go through admit.
-func (x *txnTracker) concerns(batch []Message) bool {
+func (x *Transactions) concerns(batch []Message) bool {
 	for i := range batch {
 		if batch[i].Txn.InTxn {
 			return true

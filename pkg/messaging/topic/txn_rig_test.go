@@ -149,9 +149,9 @@ func (w *txnWorld) tell(t *Topic, subscription string, e txn.End) error {
 	got := make(chan error, 1)
 	t.exec.PostFunc(func() {
 		if subscription == "" {
-			t.EndTransaction(e, func(err error) { got <- err })
+			t.Transactions().End(e, func(err error) { got <- err })
 		} else {
-			t.EndAcks(subscription, e, func(err error) { got <- err })
+			t.Transactions().EndAcks(subscription, e, func(err error) { got <- err })
 		}
 	})
 	defer synctest.Wait()

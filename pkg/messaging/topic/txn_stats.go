@@ -27,7 +27,7 @@ type OpenTransaction struct {
 }
 
 // oldest returns the transaction that holds the topic's readers back, or nil.
-func (x *txnTracker) oldest(now time.Time) *topicstats.BlockingTransaction {
+func (x *Transactions) oldest(now time.Time) *topicstats.BlockingTransaction {
 	if x.buffer == nil || len(x.buffer.Open()) == 0 {
 		return nil
 	}
@@ -35,32 +35,32 @@ func (x *txnTracker) oldest(now time.Time) *topicstats.BlockingTransaction {
 	return topicstats.NewBlockingTransaction(id, x.participant.Details(id), now)
 }
 
-func (x *txnTracker) stats(st *topicstats.Topic, now time.Time) {
+func (x *Transactions) addStats(st *topicstats.Topic, now time.Time) {
 	if x.buffer != nil {
 		st.OngoingTxnCount, st.CommittedTxnCount, st.AbortedTxnCount = int64(len(x.buffer.Open())), x.commits, x.aborts
 		st.OldestTransaction = x.oldest(now)
 	}
 }
 
-// TransactionStats collects them. done runs on the topic's executor.
-func (t *Topic) TransactionStats(done func(*TransactionStats, error)) {
-	m, err := t.managedLedger()
+// Stats collects the stats of transactions. done runs on the topic's executor.
+func (x *Transactions) Stats(done func(*TransactionStats, error)) {
+	m, err := x.managedLedger()
 	if err != nil {
 		done(nil, err)
 		return
 	}
 	st := &TransactionStats{MaxReadPosition: m.LastReadable(), PendingAcks: map[string][]subscription.PendingAcks{}}
-	if b := t.txns.buffer; b != nil {
+	if b := x.buffer; b != nil {
 		b.Trim(m.First().Ledger)
 		st.Aborted = b.Aborted().Len()
 		for _, o := range b.Open() {
-			st.Open = append(st.Open, OpenTransaction{o.ID, o.Producer, o.First, o.FirstOffset, t.txns.participant.Details(o.ID)})
+			st.Open = append(st.Open, OpenTransaction{o.ID, o.Producer, o.First, o.FirstOffset, x.participant.Details(o.ID)})
 		}
 	}
 	list := func(s *subscription.Subscription, done func([]subscription.PendingAcks, error)) {
 		done(s.PendingAcks(), nil)
 	}
-	collect(&t.subs, t.subs.list(true), list, func(all map[*subscription.Subscription][]subscription.PendingAcks, err error) {
+	collect(x.subs, x.subs.list(true), list, func(all map[*subscription.Subscription][]subscription.PendingAcks, err error) {
 		for s, acks := range all {
 			st.PendingAcks[s.Name()] = acks
 		}

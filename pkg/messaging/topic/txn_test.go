@@ -159,7 +159,7 @@ func TestMessagesWaitForACoordinatorThatIsDown(t *testing.T) {
 		down(true)
 		w.sendIn(w.begin(), 2)
 		drained := make(chan struct{})
-		w.on(func() { w.topic.RemoveProducer(w.p, func() { close(drained) }) })
+		w.on(func() { w.topic.Producers().Remove(w.p, func() { close(drained) }) })
 		<-drained
 		w.expectReceipts(ErrDropped)
 
@@ -278,9 +278,9 @@ func TestNoPolicyTakesAPartOfAnOpenTransaction(t *testing.T) {
 				w.roll()
 				w.sendIn(id, 3)
 				time.Sleep(10 * time.Minute)
-				w.await(w.topic.Enforce)
+				w.await(w.topic.Trimmer().Enforce)
 				if name == "truncate" {
-					w.await(w.topic.Truncate)
+					w.await(w.topic.Trimmer().Truncate)
 				}
 				w.restart()
 				w.end(id, commit)
@@ -303,14 +303,16 @@ func TestOpenTransactionKeepsItsTopicAndItsLedgers(t *testing.T) {
 		unused := func() (d time.Duration) {
 			for range 2 {
 				time.Sleep(5 * time.Hour)
-				w.on(func() { w.topic.UnusedFor(true, func(got time.Duration) { d = got }) })
+				w.on(func() { w.topic.Usage().UnusedFor(true, func(got time.Duration) { d = got }) })
 			}
 			return d
 		}
 		if unused() != 0 || w.stats().Ledger.Entries != 2 {
 			t.Fatalf("the topic counts as unused, or is trimmed: %+v", w.stats().Ledger)
 		}
-		w.await(func(done func(error)) { w.topic.Terminate(func(_ ledger.Position, err error) { done(err) }) })
+		w.await(func(done func(error)) {
+			w.topic.Termination().Terminate(func(_ ledger.Position, err error) { done(err) })
+		})
 		w.end(id, abort)
 		if unused() == 0 || w.stats().Ledger.Entries != 0 {
 			t.Errorf("the topic counts as used, or is not trimmed: %+v", w.stats().Ledger)
@@ -420,7 +422,7 @@ func TestManyAbortedTransactions(t *testing.T) {
 			w.publish(batch...)
 			w.on(func() {
 				for _, m := range batch {
-					w.topic.EndTransaction(txn.End{ID: m.Txn.ID}, func(error) {})
+					w.topic.Transactions().End(txn.End{ID: m.Txn.ID}, func(error) {})
 				}
 			})
 			w.receipts()

@@ -13,7 +13,7 @@ import (
 
 func (w *world) unusedFor(caughtUp bool) time.Duration {
 	got := make(chan time.Duration, 1)
-	w.topic.exec.PostFunc(func() { w.topic.UnusedFor(caughtUp, func(d time.Duration) { got <- d }) })
+	w.topic.exec.PostFunc(func() { w.topic.Usage().UnusedFor(caughtUp, func(d time.Duration) { got <- d }) })
 	return <-got
 }
 
@@ -34,12 +34,12 @@ func TestUnusedFor(t *testing.T) {
 		look("two minutes later", false, 2*time.Minute)
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 		look("producer", false, 0)
-		w.on(func() { w.topic.RemoveProducer(p, nil) })
+		w.on(func() { w.topic.Producers().Remove(p, nil) })
 		look("producer gone", false, 0)
 		look("a minute later", false, time.Minute)
 		p = w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 		w.send(p, 0)
-		w.on(func() { w.topic.RemoveProducer(p, nil) })
+		w.on(func() { w.topic.Producers().Remove(p, nil) })
 		look("producer came and went", false, 0)
 		look("a minute later", false, time.Minute)
 
@@ -60,7 +60,7 @@ func TestUnusedFor(t *testing.T) {
 		look("subscription without backlog", true, 0)
 		look("a minute later", true, time.Minute)
 		p = w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
-		w.on(func() { w.topic.RemoveProducer(p, nil) })
+		w.on(func() { w.topic.Producers().Remove(p, nil) })
 		look("producer came and went", true, 0)
 	})
 }

@@ -106,7 +106,7 @@ func (r *rig) subscribe() error {
 	lt, result := r.Topics.Serving(fullName), make(chan error)
 	lt.Exec.PostFunc(func() {
 		request := subscription.Request{Subscription: r.group, Type: subscription.Shared, Durable: true}
-		lt.Topic.Subscribe(request, func(_ *subscription.Consumer, err error) { result <- err })
+		lt.Topic.Subscriptions().Subscribe(request, func(_ *subscription.Consumer, err error) { result <- err })
 	})
 	return <-result
 }
