@@ -106,10 +106,10 @@ func administer[T any, K comparable](
 }
 
 // audit logs a change that has succeeded, and returns err.
-func (c *conn) audit(request string, name naming.TopicName, err error) error {
+func (c *client) audit(request string, name naming.TopicName, err error) error {
 	if err == nil {
 		c.front.log.Info("Kafka client changed a topic", "request", request, "topic", name.String(), "role",
-			c.login.identity.Role, "remote", c.Remote)
+			c.identity.Role, "remote", c.remote)
 	}
 	return err
 }

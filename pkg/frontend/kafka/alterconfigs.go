@@ -25,12 +25,12 @@ type editable interface {
 }
 
 // AlterConfigs replaces all configs of a topic or a group: those that it does not name go back to their defaults.
-func handleAlterConfigs(ctx context.Context, c *conn, req *kmsg.AlterConfigsRequest) kmsg.Response {
+func handleAlterConfigs(ctx context.Context, c *client, req *kmsg.AlterConfigsRequest) kmsg.Response {
 	resourceOf := func(r kmsg.AlterConfigsRequestResource) configResource {
 		return configResource{r.ResourceType, r.ResourceName}
 	}
 	errs := administer(ctx, req.Resources, resourceOf, func(ctx context.Context, i int) error {
-		return c.alterConfigs(ctx, resourceOf(req.Resources[i]), req.ValidateOnly, func(configs editable) error {
+		return alterConfigs(ctx, c, resourceOf(req.Resources[i]), req.ValidateOnly, func(configs editable) error {
 			configs.Reset()
 			named := map[string]bool{}
 			for _, config := range req.Resources[i].Configs {
@@ -55,9 +55,9 @@ func handleAlterConfigs(ctx context.Context, c *conn, req *kmsg.AlterConfigsRequ
 }
 
 // alterConfigs stores all changes that edit makes to a resource's configs, or none. edit may be called more than once.
-func (c *conn) alterConfigs(ctx context.Context, r configResource, validateOnly bool, edit func(editable) error) error {
+func alterConfigs(ctx context.Context, c *client, r configResource, validateOnly bool, edit func(editable) error) error {
 	if r.kind == kmsg.ConfigResourceTypeGroupConfig {
-		return c.alterGroupConfigs(ctx, r.name, validateOnly, edit)
+		return alterGroupConfigs(ctx, c, r.name, validateOnly, edit)
 	}
 	if r.kind != kmsg.ConfigResourceTypeTopic {
 		return cmp.Or(c.onCluster(ctx, authz.AlterClusterConfigs),
@@ -87,21 +87,21 @@ func (c *conn) alterConfigs(ctx context.Context, r configResource, validateOnly 
 	return c.audit("AlterConfigs", info.Name, cmp.Or(refused, err))
 }
 
-func (c *conn) alterGroupConfigs(ctx context.Context, id string, validateOnly bool, edit func(editable) error) error {
-	err := c.front.shares.AlterConfigs(ctx, c.login.identity, id, validateOnly, func(g *groupconfig.Record) error { return edit(g) })
+func alterGroupConfigs(ctx context.Context, c *client, id string, validateOnly bool, edit func(editable) error) error {
+	err := c.front.shares.AlterConfigs(ctx, c.identity, id, validateOnly, func(g *groupconfig.Record) error { return edit(g) })
 	if err == nil && !validateOnly {
-		c.front.log.Info("Kafka client changed the configs of a group", "group", id, "role", c.login.identity.Role, "remote", c.Remote)
+		c.front.log.Info("Kafka client changed the configs of a group", "group", id, "role", c.identity.Role, "remote", c.remote)
 	}
 	return aboutGroup(err)
 }
 
 // IncrementalAlterConfigs changes the configs that it names, and keeps the others.
-func handleIncrementalAlterConfigs(ctx context.Context, c *conn, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+func handleIncrementalAlterConfigs(ctx context.Context, c *client, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
 	resourceOf := func(r kmsg.IncrementalAlterConfigsRequestResource) configResource {
 		return configResource{r.ResourceType, r.ResourceName}
 	}
 	errs := administer(ctx, req.Resources, resourceOf, func(ctx context.Context, i int) error {
-		return c.alterConfigs(ctx, resourceOf(req.Resources[i]), req.ValidateOnly, func(configs editable) error {
+		return alterConfigs(ctx, c, resourceOf(req.Resources[i]), req.ValidateOnly, func(configs editable) error {
 			seen := map[string]bool{}
 			for _, config := range req.Resources[i].Configs {
 				if seen[config.Name] {

@@ -1,11 +1,6 @@
 package kafka
 
-import (
-	"encoding/binary"
-	"errors"
-
-	"geminga/pkg/storage/ledger"
-)
+import "geminga/pkg/storage/ledger"
 
 // answer is the response to one request. It is written when it is complete, and all before it are written.
 type answer struct {
@@ -52,43 +47,3 @@ func (q *answerQueue) add() (*answer, uint64) {
 }
 
 func (q *answerQueue) at(number uint64) *answer { return q.owed[number-q.first] }
-
-// writeAnswers writes those that are due, and goes on with what has waited for them.
-func (c *conn) writeAnswers() {
-	q, n := &c.answers, 0
-	for ; n < len(q.owed) && q.owed[n].waiting == 0; n++ {
-		c.write(q.owed[n])
-		q.owed[n].reset()
-	}
-	q.free = append(q.free, q.owed[:n]...)
-	q.first, q.owed = q.first+uint64(n), q.owed[:copy(q.owed, q.owed[n:])]
-	switch {
-	case c.IsClosed || len(q.owed) > 0:
-	case c.ending != nil:
-		c.IO.CloseAfterFlush(c.ending)
-	default:
-		c.resume()
-	}
-}
-
-var errSilentFailure = errors.New("a Produce with acks=0 has failed, which only a closed connection can tell")
-
-func (c *conn) write(a *answer) {
-	if a.silent && a.failed {
-		c.ending = errSilentFailure
-	}
-	if a.silent || c.IsClosed || len(a.buf) == 0 {
-		return
-	}
-	size, from := len(a.buf)-4, 0
-	for _, p := range a.batches {
-		size += len(p.payload.Data)
-	}
-	binary.BigEndian.PutUint32(a.buf, uint32(size))
-	for _, p := range a.batches {
-		c.IO.Write(a.buf[from:p.at])
-		c.IO.WriteRef(p.payload.Data, p.payload.Owner)
-		from = p.at
-	}
-	c.IO.Write(a.buf[from:])
-}

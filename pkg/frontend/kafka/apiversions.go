@@ -15,7 +15,7 @@ const (
 )
 
 // ApiVersions lists the keys with their versions, and learns what software the client is.
-func handleAPIVersions(_ context.Context, c *conn, req *kmsg.ApiVersionsRequest) kmsg.Response {
+func handleAPIVersions(_ context.Context, c *client, req *kmsg.ApiVersionsRequest) kmsg.Response {
 	if req.ClientSoftwareName != "" {
 		c.software = fmt.Sprintf("%.100s %.100s", req.ClientSoftwareName, req.ClientSoftwareVersion)
 	}

@@ -15,7 +15,7 @@ import (
 // consumerProtocol is the protocol type of consumers, whose metadata names their topics.
 const consumerProtocol = "consumer"
 
-func handleJoinGroup(ctx context.Context, c *conn, req *kmsg.JoinGroupRequest) kmsg.Response {
+func handleJoinGroup(ctx context.Context, c *client, req *kmsg.JoinGroupRequest) kmsg.Response {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.MemberID = req.MemberID
 	join := group.Join{
@@ -43,7 +43,7 @@ func handleJoinGroup(ctx context.Context, c *conn, req *kmsg.JoinGroupRequest) k
 		}
 		join.Topics = append(join.Topics, topic.String())
 	}
-	join.Known = c.knownTopics(ctx, req.Group, names)
+	join.Known = knownTopics(ctx, c, req.Group, names)
 	r, err := c.front.groups.Join(ctx, c.groupCaller(), join)
 	resp.ErrorCode = c.groupCode(r.Code, err)
 	if err == nil {
@@ -59,7 +59,7 @@ func handleJoinGroup(ctx context.Context, c *conn, req *kmsg.JoinGroupRequest) k
 }
 
 // knownTopics leaves out the topics that cannot be described, so that none of them keeps a member from its other topics.
-func (c *conn) knownTopics(ctx context.Context, groupID string, names []string) group.Topics {
+func knownTopics(ctx context.Context, c *client, groupID string, names []string) group.Topics {
 	known := group.Topics{}
 	ref := func(i int) topicRef { return topicRef{name: names[i]} }
 	for i, t := range c.consumableTopics(ctx, reading(groupID), len(names), ref) {
@@ -93,7 +93,7 @@ func subscribedNames(req *kmsg.JoinGroupRequest) (names []string, opaque bool) {
 	return slices.Compact(names), opaque
 }
 
-func handleSyncGroup(ctx context.Context, c *conn, req *kmsg.SyncGroupRequest) kmsg.Response {
+func handleSyncGroup(ctx context.Context, c *client, req *kmsg.SyncGroupRequest) kmsg.Response {
 	sync := group.Sync{
 		Member:       group.Member{Group: req.Group, ID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.Generation},
 		ProtocolType: orEmpty(req.ProtocolType), Protocol: orEmpty(req.Protocol), Assignments: map[string][]byte{},
@@ -108,7 +108,7 @@ func handleSyncGroup(ctx context.Context, c *conn, req *kmsg.SyncGroupRequest) k
 	return resp
 }
 
-func handleHeartbeat(ctx context.Context, c *conn, req *kmsg.HeartbeatRequest) kmsg.Response {
+func handleHeartbeat(ctx context.Context, c *client, req *kmsg.HeartbeatRequest) kmsg.Response {
 	from := group.Member{Group: req.Group, ID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.Generation}
 	resp := kmsg.NewPtrHeartbeatResponse()
 	resp.ErrorCode = c.groupCode(c.front.groups.Heartbeat(ctx, c.groupCaller(), from))
@@ -116,7 +116,7 @@ func handleHeartbeat(ctx context.Context, c *conn, req *kmsg.HeartbeatRequest) k
 }
 
 // LeaveGroup serves one member up to version 2, and a list of them after that.
-func handleLeaveGroup(ctx context.Context, c *conn, req *kmsg.LeaveGroupRequest) kmsg.Response {
+func handleLeaveGroup(ctx context.Context, c *client, req *kmsg.LeaveGroupRequest) kmsg.Response {
 	var members []group.Member
 	if req.Version < 3 {
 		members = append(members, group.Member{ID: req.MemberID})

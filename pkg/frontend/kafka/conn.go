@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/frontend/kafka/fetchsession"
+	"geminga/pkg/security/auth"
 	"geminga/pkg/sys/eventloop"
 )
 
@@ -28,40 +28,41 @@ const (
 
 var errIdle = errors.New("no request in time")
 
-// conn is the state of one connection. It belongs to its loop, but see the package's comment on handlers.
+// conn reads the requests of one connection, and passes each to the part that serves it. It belongs to its loop. The parts do not
+// know it, so a handler, which runs on a goroutine, cannot touch what only the loop may use.
 type conn struct {
 	*ingress.Conn
 	front  *Frontend
 	ctx    context.Context // ends with the connection
 	cancel context.CancelFunc
-	opened time.Time
 
-	accepted time.Time // never changes
+	// Only the loop uses these.
+	opened        time.Time
+	fetches       bool // it has sent a Fetch
+	hasQuotaTimer bool
+	pipeline      pipeline
+	producer      producer
 
-	answers answerQueue
-	busy    bool  // a handler runs, or producers are being opened
-	paused  bool  // requests wait for that, or for earlier answers
-	ending  error // no further request is handled, and the connection closes after its answers
-	produce produceState
-	inbox   inbox
-	fetches bool // it has sent a Fetch
-
-	// Handlers may use these too.
-	clientID          string
-	software          string // from ApiVersions
-	oldestAPIVersions bool   // it has sent that in version 0
-	login             login
-	readers           readers
-	session           fetchsession.Session
-	quota             quotaWait
-	refusal           error // set by a handler: the connection closes after its answer
+	// A handler uses these while it runs, and the loop at other times.
+	client  client
+	login   login
+	fetcher fetcher
+	quota   quotaMeter
 }
 
 func (f *Frontend) newConn(base *ingress.Conn, sasl bool) ingress.Session {
-	c := &conn{Conn: base, front: f, opened: base.IO.Loop().Now(), accepted: time.Now()}
+	c := &conn{Conn: base, front: f, opened: base.IO.Loop().Now()}
 	c.ctx, c.cancel = context.WithCancel(f.core.Lifecycle.Context)
-	c.inbox.c = c
-	c.login = newLogin(sasl, f.core.Options.Authenticator != nil)
+	c.client = client{front: f, peer: base, remote: base.Remote, listener: base.Listener, accepted: time.Now()}
+	c.login = newLogin(c.ctx, &c.client, sasl)
+	c.quota = quotaMeter{client: &c.client, limiter: &f.core.Catalog.Access.Limiter}
+	c.pipeline = pipeline{socket: base, afterWork: c.afterWork}
+	c.fetcher = fetcher{client: &c.client, quota: &c.quota}
+	c.producer = producer{
+		ctx: c.ctx, client: &c.client, socket: base, pipeline: &c.pipeline, quota: &c.quota, owner: c,
+		checks: batchChecks{ctx: c.ctx, front: f},
+	}
+	c.producer.inbox.producer = &c.producer
 	if base.Refusal != nil { // Kafka has no answer for it
 		c.Warn(ingress.KindRefused, "connection refused: "+base.Refusal.Error())
 		base.IO.Close(base.Refusal)
@@ -82,8 +83,8 @@ func (c *conn) Data(root *eventloop.Root, data []byte) (consumed, need int, err 
 			return consumed, 0, c.broken(err)
 		case len(rest) == 0:
 			return consumed, 0, nil
-		case c.busy || c.ending != nil && c.produce.answer == nil:
-			c.pause()
+		case c.pipeline.busy || c.pipeline.ending != nil && !c.producer.inRequest():
+			c.pipeline.pause()
 			return consumed, 0, nil
 		case size > len(rest):
 			return consumed, size, nil
@@ -103,7 +104,7 @@ func (c *conn) Data(root *eventloop.Root, data []byte) (consumed, need int, err 
 
 // frameSize returns the size of the first frame, or how many bytes it takes to tell. The limit is known when no handler runs.
 func (c *conn) frameSize(data []byte) (int, error) {
-	if len(data) < 6 || c.busy || c.ending != nil && c.produce.answer == nil {
+	if len(data) < 6 || c.pipeline.busy || c.pipeline.ending != nil && !c.producer.inRequest() {
 		return 6, nil
 	}
 	size, limit := int64(binary.BigEndian.Uint32(data)), int64(maxRequest)
@@ -124,7 +125,7 @@ func (c *conn) frameSize(data []byte) (int, error) {
 // request handles one. If it reports false, the connection is paused or throttled, and the request comes again.
 func (c *conn) request(root *eventloop.Root, frame []byte) (handled bool, _ error) {
 	if c.login.state == loginBeforeRawToken {
-		return c.start(frame, c.rawLogin), nil
+		return c.start(frame, c.login.rawLogin), nil
 	}
 	r := reader{b: frame}
 	h := readHeader(&r)
@@ -134,10 +135,10 @@ func (c *conn) request(root *eventloop.Root, frame []byte) (handled bool, _ erro
 	if err := c.front.checkServed(h.key, h.version); err != nil {
 		return false, err
 	}
-	if string(h.clientID) != c.clientID {
-		c.clientID = string(h.clientID)
+	if string(h.clientID) != c.client.clientID {
+		c.client.clientID = string(h.clientID)
 	}
-	if !c.front.keys[h.key].beforeLogin && c.produce.answer == nil {
+	if !c.front.keys[h.key].beforeLogin && !c.producer.inRequest() {
 		if ok, err := c.loggedIn(); !ok || c.heldByQuota(kmsg.Key(h.key)) {
 			return false, err
 		}
@@ -163,43 +164,23 @@ func (f *Frontend) checkServed(key, version int16) error {
 // start runs a handler on a copy of its request, unless earlier requests are unanswered. The handler's error closes the
 // connection.
 func (c *conn) start(request []byte, handle func([]byte, *answer) error) bool {
-	if len(c.answers.owed) > 0 {
-		c.pause()
+	if len(c.pipeline.answers.owed) > 0 {
+		c.pipeline.pause()
 		return false
 	}
-	a, _ := c.answers.add()
+	a, _ := c.pipeline.answers.add()
 	a.waiting, request = 1, bytes.Clone(request)
 	var err error
-	c.aside(func() { err = handle(request, a) }, func() {
+	c.pipeline.aside(func() { err = handle(request, a) }, func() {
 		if err != nil {
-			c.ending = c.broken(err)
+			c.pipeline.ending = c.broken(err)
 		}
-		a.waiting, c.ending = 0, cmp.Or(c.ending, c.refusal)
+		a.waiting, c.pipeline.ending = 0, cmp.Or(c.pipeline.ending, c.client.refusal)
 	})
 	return true
 }
 
-// aside runs work on a goroutine, and then next on the loop. The connection handles no request meanwhile.
-func (c *conn) aside(work, next func()) {
-	c.busy = true
-	go func() {
-		work()
-		c.Post(func() {
-			c.busy = false
-			if c.IsClosed {
-				c.session.Close()
-			}
-			c.readAheadAfterWrite()
-			next()
-			c.writeAnswers()
-			if c.ending == nil {
-				c.resume()
-			}
-		})
-	}()
-}
-
-// noAnswer is the result of a handler that has set conn.refusal, and whose response has no place for an error.
+// noAnswer is the result of a handler that has set client.refusal, and whose response has no place for an error.
 type noAnswer struct{ kmsg.Response }
 
 // withBatches is the result of a handler that encodes it by hand.
@@ -238,35 +219,23 @@ func (c *conn) decodeAndHandle(h header, body []byte, a *answer) error {
 	return nil
 }
 
-func (c *conn) pause() {
-	c.paused = true
-	c.IO.PauseRead()
-}
-
-func (c *conn) resume() {
-	if c.paused && !c.busy && !c.IsClosed {
-		c.paused = false
-		c.ResumeUnlessThrottled()
-	}
-}
-
 // broken logs why the connection is closed, and returns that.
 func (c *conn) broken(err error) error {
-	c.Warn(ingress.KindBadFrame, "Kafka connection closed: "+err.Error(), "client", c.clientID)
+	c.Warn(ingress.KindBadFrame, "Kafka connection closed: "+err.Error(), "client", c.client.clientID)
 	return err
 }
 
 // Tick implements ingress.Session.
 func (c *conn) Tick(now time.Time) {
-	if c.busy {
+	if c.pipeline.busy {
 		return
 	}
-	c.session.Expire(now)
+	c.fetcher.session.Expire(now)
 	switch {
 	case c.ReadsPaused():
 		c.opened = now
 	case c.login.bySASL && !c.login.admitted && now.Sub(c.opened) > loginTimeout,
-		len(c.answers.owed) == 0 && now.Sub(c.IO.LastRead()) > idleTimeout:
+		len(c.pipeline.answers.owed) == 0 && now.Sub(c.IO.LastRead()) > idleTimeout:
 		c.IO.Close(errIdle)
 	}
 }
@@ -274,22 +243,103 @@ func (c *conn) Tick(now time.Time) {
 // Closed implements ingress.Session.
 func (c *conn) Closed() {
 	c.cancel()
-	if !c.busy {
-		c.session.Close()
+	if !c.pipeline.busy {
+		c.fetcher.session.Close()
 	}
-	for _, s := range c.produce.byID {
-		c.closeSender(s)
-	}
+	c.producer.closeAll()
 }
 
 // Writable implements ingress.Session.
 func (c *conn) Writable() {}
 
 // Produces implements ingress.Session.
-func (c *conn) Produces() bool { return len(c.produce.byID) > 0 }
+func (c *conn) Produces() bool { return len(c.producer.byID) > 0 }
 
 // Consumes implements ingress.Session.
 func (c *conn) Consumes() bool { return c.fetches }
 
 // Probe implements serving.Client. Kafka's protocol has no ping, and its producers hold no place that another could want.
 func (c *conn) Probe(done func(alive bool)) { done(!c.Gone()) }
+
+// produceOrImport decodes a large import only for a superuser, since that takes several times its size.
+func (c *conn) produceOrImport(root *eventloop.Root, h header, r reader) (handled bool, _ error) {
+	if !isImport(h, r) {
+		return c.producer.handle(root, h, r)
+	}
+	return c.start(r.b, func(body []byte, a *answer) error {
+		if len(body) > maxRequest {
+			if err := c.client.asSuperuser(c.ctx); err != nil {
+				return err
+			}
+		}
+		return c.decodeAndHandle(h, body, a)
+	}), nil
+}
+
+// loggedIn reports whether requests may be served. On a listener without SASL it first authenticates the client by its
+// certificate, or as the anonymous role, and has the request wait for that.
+func (c *conn) loggedIn() (bool, error) {
+	if c.login.state != loginByCertificate {
+		err := c.login.check(c.IO.Loop().Now())
+		return err == nil, err
+	}
+	c.logInByCertificate()
+	return false, nil
+}
+
+func (c *conn) logInByCertificate() {
+	var credentials auth.Credentials
+	if chain := c.IO.PeerChain(); len(chain) > 0 {
+		credentials = auth.Credentials{Method: auth.MethodTLS, Certificate: chain[0]}
+	}
+	c.pipeline.pause()
+	c.pipeline.aside(func() { c.client.refusal = c.login.endLogin(c.login.identify(credentials)) }, func() { c.pipeline.ending = c.client.refusal })
+}
+
+// logsInForSize starts the login of a listener without SASL, and reports true, if the next frame is larger than the limit before
+// the login allows. A producer may send its first batch without any request before it that needs a login.
+func (c *conn) logsInForSize(data []byte) bool {
+	if c.pipeline.busy || c.pipeline.ending != nil || c.login.state != loginByCertificate || len(data) < 4 ||
+		binary.BigEndian.Uint32(data) <= maxBeforeLogin {
+		return false
+	}
+	c.logInByCertificate()
+	return true
+}
+
+// heldByQuota pauses the connection, and reports true, if a request has to wait.
+func (c *conn) heldByQuota(request kmsg.Key) bool {
+	wait := c.quota.wait(request)
+	if wait <= 0 {
+		return false
+	}
+	c.pipeline.pause()
+	if !c.hasQuotaTimer {
+		c.hasQuotaTimer = true
+		time.AfterFunc(min(wait, time.Second), func() { c.Post(c.endQuotaWait) }) // the quota may be raised meanwhile
+	}
+	return true
+}
+
+func (c *conn) endQuotaWait() {
+	c.hasQuotaTimer = false
+	c.pipeline.resumeUnlessEnding()
+}
+
+// afterWork runs on the loop when a handler has returned.
+//
+// It begins the planned reads in the loop's next turn, when the socket has the last answer. Begun earlier, they would take the
+// processors from that write, and the consumer would wait for them instead of working meanwhile.
+func (c *conn) afterWork() {
+	if c.IsClosed {
+		c.fetcher.session.Close()
+	}
+	if len(c.fetcher.planned) == 0 {
+		return
+	}
+	c.Post(func() {
+		if !c.pipeline.busy && !c.IsClosed {
+			c.fetcher.readAhead()
+		}
+	})
+}

@@ -17,7 +17,7 @@ import (
 )
 
 // ConsumerGroupHeartbeat looks the member's topics up each time. That is how a group learns of new topics and partitions.
-func handleConsumerGroupHeartbeat(ctx context.Context, c *conn, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
+func handleConsumerGroupHeartbeat(ctx context.Context, c *client, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	beat := group.ConsumerHeartbeat{
 		Member: group.Member{Group: req.Group, ID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.MemberEpoch},
@@ -32,7 +32,7 @@ func handleConsumerGroupHeartbeat(ctx context.Context, c *conn, req *kmsg.Consum
 		}
 	}
 	if leaves := req.MemberEpoch < 0; !leaves {
-		if code, err := c.resolveSubscription(ctx, req, &beat); err != nil {
+		if code, err := resolveSubscription(ctx, c, req, &beat); err != nil {
 			resp.ErrorCode, resp.ErrorMessage = code, shortText(err)
 			return resp
 		}
@@ -55,8 +55,8 @@ func handleConsumerGroupHeartbeat(ctx context.Context, c *conn, req *kmsg.Consum
 }
 
 // resolveSubscription fills in the subscription, of which a request has only what has changed, and its topics.
-func (c *conn) resolveSubscription(
-	ctx context.Context, req *kmsg.ConsumerGroupHeartbeatRequest, beat *group.ConsumerHeartbeat,
+func resolveSubscription(
+	ctx context.Context, c *client, req *kmsg.ConsumerGroupHeartbeatRequest, beat *group.ConsumerHeartbeat,
 ) (code int16, err error) {
 	sub := &beat.Subscription
 	if joins := req.MemberEpoch == 0; joins {

@@ -12,7 +12,7 @@ import (
 )
 
 // CreatePartitions gives topics more partitions. A topic that Pulsar's clients have made without partitions cannot get any.
-func handleCreatePartitions(ctx context.Context, c *conn, req *kmsg.CreatePartitionsRequest) kmsg.Response {
+func handleCreatePartitions(ctx context.Context, c *client, req *kmsg.CreatePartitionsRequest) kmsg.Response {
 	errs := administer(ctx, req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic },
 		func(ctx context.Context, i int) error {
 			wanted := &req.Topics[i]

@@ -23,7 +23,7 @@ var internalTopicNames = []string{"__consumer_offsets", "__transaction_state", "
 
 // CreateTopics makes partitioned topics, each in one step with its configs. The bookies decide how many replicas there are and
 // the balancer who leads, so of a replication factor or an assignment only the number of replicas is kept, to be shown.
-func handleCreateTopics(ctx context.Context, c *conn, req *kmsg.CreateTopicsRequest) kmsg.Response {
+func handleCreateTopics(ctx context.Context, c *client, req *kmsg.CreateTopicsRequest) kmsg.Response {
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	for _, t := range req.Topics {
 		out := kmsg.NewCreateTopicsResponseTopic()
@@ -32,7 +32,7 @@ func handleCreateTopics(ctx context.Context, c *conn, req *kmsg.CreateTopicsRequ
 	}
 	errs := administer(ctx, req.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic },
 		func(ctx context.Context, i int) error {
-			return c.createTopic(ctx, &req.Topics[i], req.ValidateOnly, &resp.Topics[i])
+			return createTopic(ctx, c, &req.Topics[i], req.ValidateOnly, &resp.Topics[i])
 		})
 	for i, err := range errs {
 		resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = adminResult(err)
@@ -40,8 +40,8 @@ func handleCreateTopics(ctx context.Context, c *conn, req *kmsg.CreateTopicsRequ
 	return resp
 }
 
-func (c *conn) createTopic(
-	ctx context.Context, t *kmsg.CreateTopicsRequestTopic, validateOnly bool, out *kmsg.CreateTopicsResponseTopic,
+func createTopic(
+	ctx context.Context, c *client, t *kmsg.CreateTopicsRequestTopic, validateOnly bool, out *kmsg.CreateTopicsResponseTopic,
 ) error {
 	info, err := c.describe(ctx, t.Topic, authz.CreateTopic)
 	if !errors.Is(err, catalog.ErrNoSuchTopic) {

@@ -11,7 +11,7 @@ import (
 )
 
 // DeleteRecords moves the start of partitions forward, at their leaders.
-func handleDeleteRecords(ctx context.Context, c *conn, req *kmsg.DeleteRecordsRequest) kmsg.Response {
+func handleDeleteRecords(ctx context.Context, c *client, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
 	var keys []partitionKey

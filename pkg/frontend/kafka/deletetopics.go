@@ -10,7 +10,7 @@ import (
 )
 
 // DeleteTopics removes topics with their messages, subscriptions and configs, also while clients use them, as in Kafka.
-func handleDeleteTopics(ctx context.Context, c *conn, req *kmsg.DeleteTopicsRequest) kmsg.Response {
+func handleDeleteTopics(ctx context.Context, c *client, req *kmsg.DeleteTopicsRequest) kmsg.Response {
 	var refs []topicRef
 	for _, name := range req.TopicNames {
 		refs = append(refs, topicRef{name: name})

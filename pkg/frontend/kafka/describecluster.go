@@ -14,7 +14,7 @@ const (
 )
 
 // DescribeCluster tells what Metadata tells of the brokers.
-func handleDescribeCluster(ctx context.Context, c *conn, req *kmsg.DescribeClusterRequest) kmsg.Response {
+func handleDescribeCluster(ctx context.Context, c *client, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	if req.Version > 0 && req.EndpointType != endpointOfBrokers {
 		resp.ErrorCode, resp.ErrorMessage = codeUnsupportedEndpoint,
@@ -27,7 +27,7 @@ func handleDescribeCluster(ctx context.Context, c *conn, req *kmsg.DescribeClust
 		resp.ClusterAuthorizedOperations = c.clusterOperations(ctx)
 	}
 	resp.ClusterID = c.front.own.ClusterID(ctx)
-	for _, n := range sortedNodes(c.front.nodes.live(ctx, c.Listener)) {
+	for _, n := range sortedNodes(c.front.nodes.live(ctx, c.listener)) {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: n.id, Host: n.host, Port: n.port})
 	}
 	if len(resp.Brokers) > 0 {
@@ -37,7 +37,7 @@ func handleDescribeCluster(ctx context.Context, c *conn, req *kmsg.DescribeClust
 }
 
 // DescribeQuorum tells the addresses of bookies only to those who administer the cluster.
-func handleDescribeQuorum(ctx context.Context, c *conn, req *kmsg.DescribeQuorumRequest) kmsg.Response {
+func handleDescribeQuorum(ctx context.Context, c *client, req *kmsg.DescribeQuorumRequest) kmsg.Response {
 	if code, message := adminResult(c.onCluster(ctx, authz.SeeBrokers)); code != 0 {
 		return &kmsg.DescribeQuorumResponse{ErrorCode: code, ErrorMessage: message}
 	}

@@ -17,7 +17,7 @@ import (
 const maxConfigResources = 20_000
 
 // DescribeConfigs shows the configs of a topic to those who may use it. Of a broker it shows the defaults for new topics.
-func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfigsRequest) kmsg.Response {
+func handleDescribeConfigs(ctx context.Context, c *client, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
 	resp := kmsg.NewPtrDescribeConfigsResponse()
@@ -32,7 +32,7 @@ func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfi
 			out.ErrorCode = codeBadAdminRequest
 			return
 		}
-		entries, err := c.configEntries(ctx, r.ResourceType, r.ResourceName)
+		entries, err := configEntries(ctx, c, r.ResourceType, r.ResourceName)
 		out.ErrorCode, out.ErrorMessage = adminResult(err)
 		for _, e := range entries {
 			if len(r.ConfigNames) > 0 && !slices.Contains(r.ConfigNames, e.Name) {
@@ -53,7 +53,7 @@ func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfi
 	return resp
 }
 
-func (c *conn) configEntries(ctx context.Context, kind kmsg.ConfigResourceType, name string) ([]topicconfig.Entry, error) {
+func configEntries(ctx context.Context, c *client, kind kmsg.ConfigResourceType, name string) ([]topicconfig.Entry, error) {
 	if kind == kmsg.ConfigResourceTypeBroker {
 		if err := c.onCluster(ctx, authz.SeeBrokerConfigs); err != nil {
 			return nil, err
@@ -61,7 +61,7 @@ func (c *conn) configEntries(ctx context.Context, kind kmsg.ConfigResourceType, 
 		return c.front.brokerEntries(ctx, name)
 	}
 	if kind == kmsg.ConfigResourceTypeGroupConfig {
-		entries, err := c.front.shares.ConfigEntries(ctx, c.login.identity, name)
+		entries, err := c.front.shares.ConfigEntries(ctx, c.identity, name)
 		return entries, aboutGroup(err)
 	}
 	if kind != kmsg.ConfigResourceTypeTopic {
@@ -106,7 +106,7 @@ func (f *Frontend) brokerEntries(ctx context.Context, id string) ([]topicconfig.
 }
 
 // ListConfigResources names the topics, the brokers, and the groups that have configs. Version 0 asks only for clients' metrics.
-func handleListConfigResources(ctx context.Context, c *conn, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
+func handleListConfigResources(ctx context.Context, c *client, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
 	resp := kmsg.NewPtrListConfigResourcesResponse()
@@ -120,7 +120,7 @@ func handleListConfigResources(ctx context.Context, c *conn, req *kmsg.ListConfi
 		}
 	}
 	for _, kind := range distinct(req.ResourceTypes, itself) {
-		names, code := c.configResources(ctx, kmsg.ConfigResourceType(kind))
+		names, code := configResources(ctx, c, kmsg.ConfigResourceType(kind))
 		if code != 0 {
 			resp.ErrorCode, resp.ConfigResources = code, nil
 			break
@@ -132,7 +132,7 @@ func handleListConfigResources(ctx context.Context, c *conn, req *kmsg.ListConfi
 	return resp
 }
 
-func (c *conn) configResources(ctx context.Context, kind kmsg.ConfigResourceType) (names []string, code int16) {
+func configResources(ctx context.Context, c *client, kind kmsg.ConfigResourceType) (names []string, code int16) {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
 		topics, err := c.allTopics(ctx)
@@ -142,11 +142,11 @@ func (c *conn) configResources(ctx context.Context, kind kmsg.ConfigResourceType
 		}
 		slices.Sort(names)
 	case kmsg.ConfigResourceTypeBroker:
-		for _, n := range sortedNodes(c.front.nodes.live(ctx, c.Listener)) {
+		for _, n := range sortedNodes(c.front.nodes.live(ctx, c.listener)) {
 			names = append(names, fmt.Sprint(n.id))
 		}
 	case kmsg.ConfigResourceTypeGroupConfig:
-		ids, err := c.front.shares.Configured(ctx, c.login.identity)
+		ids, err := c.front.shares.Configured(ctx, c.identity)
 		code, _ = adminResult(err)
 		names = ids
 	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics:

@@ -14,7 +14,7 @@ import (
 const logDir = "/bookies"
 
 // DescribeLogDirs tells the sizes of the partitions that this broker leads and that the client may use.
-func handleDescribeLogDirs(ctx context.Context, c *conn, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
+func handleDescribeLogDirs(ctx context.Context, c *client, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
 	resp, dir := kmsg.NewPtrDescribeLogDirsResponse(), kmsg.NewDescribeLogDirsResponseDir()
@@ -22,7 +22,7 @@ func handleDescribeLogDirs(ctx context.Context, c *conn, req *kmsg.DescribeLogDi
 		resp.ErrorCode, _ = adminResult(err)
 		return resp
 	}
-	topics, err := c.topicsOfLogDirs(ctx, req)
+	topics, err := topicsOfLogDirs(ctx, c, req)
 	dir.Dir = logDir
 	if err != nil {
 		dir.ErrorCode, topics = codeStorageError, nil
@@ -53,7 +53,7 @@ func handleDescribeLogDirs(ctx context.Context, c *conn, req *kmsg.DescribeLogDi
 }
 
 // topicsOfLogDirs returns the topics of the request in its order, or all. A topic that is named again has an error.
-func (c *conn) topicsOfLogDirs(ctx context.Context, req *kmsg.DescribeLogDirsRequest) ([]namedTopic, error) {
+func topicsOfLogDirs(ctx context.Context, c *client, req *kmsg.DescribeLogDirsRequest) ([]namedTopic, error) {
 	if req.Topics == nil {
 		return c.allTopics(ctx)
 	}

@@ -5,7 +5,15 @@
 //	                      └─ any other: on a goroutine, while the connection's next requests wait ────────┴─▶ answers, in order
 //
 // Produce requests overlap. Any other request starts when those before it are answered, and runs alone, as in Kafka; so its
-// handler may block, and may use the parts of conn that are marked for handlers.
+// handler may block. A connection has these parts, and a handler gets only the one that it needs:
+//
+//	conn        frames and headers; passes requests on      conn.go
+//	pipeline    the order of answers, pauses in reading     pipeline.go, answers.go
+//	producer    senders, checks of batches, receipts        senders.go, produce*.go
+//	fetcher     readers of partitions, the fetch session    readers.go, fetch*.go
+//	login       certificates and SASL                       login.go, sasl.go
+//	quotaMeter  the client's quotas                         quotas.go
+//	client      who asks, and what it may see               client.go, permissions.go, topics.go, groups.go
 //
 // The requests of groups only translate names and check permissions (groups.go). Package coordinator runs and stores the groups,
 // package group has their rules, and broker/groupoffsets brings their offsets to the topics. Likewise the requests of

@@ -42,7 +42,7 @@ type fetched struct {
 	full         bool // a limit has cut a partition short
 	overdue      bool // see maxFetchReading
 	passed       bool // some offsets have no record for the consumer, which must learn that
-	showsMarkers bool // see conn.showsMarkers
+	showsMarkers bool // see fetcher.showsMarkers
 
 	waitedForStore time.Duration
 }
@@ -68,21 +68,21 @@ type fetchedPartition struct {
 
 // Fetch returns whole batches from each partition's offset on, and waits for MinBytes unless a partition has an error or is full.
 // The first batch comes even if it is beyond the limits. See abortedList for read_committed.
-func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Response {
+func handleFetch(ctx context.Context, c *fetcher, req *kmsg.FetchRequest) kmsg.Response {
 	f := &fetched{FetchResponse: kmsg.NewPtrFetchResponse(), request: req, showsMarkers: c.showsMarkers(req)}
 	c.readAhead()
-	req.MaxBytes = c.withinQuota(req.MaxBytes)
-	f.plan = c.session.Begin(req, c.readers.outdated(c), time.Now())
+	req.MaxBytes = c.quota.limitFetch(req.MaxBytes)
+	f.plan = c.session.Begin(req, c.outdated(), time.Now())
 	if f.plan.ID != 0 {
 		f.session = &c.session
 	}
 	wait := time.NewTimer(min(maxFetchWait, time.Duration(req.MaxWaitMillis)*time.Millisecond))
 	defer wait.Stop()
 	f.visit(ctx, c, f.plan.Visit)
-	f.takeTurns(&c.readers.catchUp)
-	c.readers.turn++
+	f.takeTurns(&c.catchUp)
+	c.turn++
 	for {
-		f.readAll(ctx, c.readers.turn, cmp.Or(c.front.own.MaxFetchReading, maxFetchReading))
+		f.readAll(ctx, c.turn, cmp.Or(c.front.own.MaxFetchReading, maxFetchReading))
 		if !f.wantsMore() || !f.await(ctx, wait.C) {
 			break
 		}
@@ -91,12 +91,12 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 		}
 	}
 	f.finish(ctx, c)
-	f.ThrottleMillis = c.spend(quota.Consumer, f.bytes)
+	f.ThrottleMillis = c.quota.spend(quota.Consumer, f.bytes)
 	return f
 }
 
 // visit adds partitions to those that the Fetch reads.
-func (f *fetched) visit(ctx context.Context, c *conn, partitions []*fetchsession.Partition) {
+func (f *fetched) visit(ctx context.Context, c *fetcher, partitions []*fetchsession.Partition) {
 	keys := make([]partitionKey, len(partitions))
 	for i, p := range partitions {
 		keys[i] = partitionKey{refIn(f.request.Version >= 13, p.Topic, p.TopicID), p.Index}
@@ -122,11 +122,11 @@ func (f *fetched) takeTurns(turns *catchup.Turns) {
 }
 
 // planReads chooses the partitions to read ahead.
-func (f *fetched) planReads(rs *readers, now time.Time) {
-	rs.catchUp.End(now, f.backlogs())
+func (f *fetched) planReads(c *fetcher, now time.Time) {
+	c.catchUp.End(now, f.backlogs())
 	for i := range f.partitions {
 		if p := &f.partitions[i]; p.continuesBacklog() && p.reader.catchUp.IsNext() {
-			rs.plan(p)
+			c.plan(p)
 		}
 	}
 }
@@ -149,12 +149,12 @@ func (f *fetched) wantsMore() bool {
 }
 
 // finish leaves the partitions that the answer names.
-func (f *fetched) finish(ctx context.Context, c *conn) {
+func (f *fetched) finish(ctx context.Context, c *fetcher) {
 	confirmOwner, now := c.front.confirmOwner(ctx), time.Now()
 	for i := range f.partitions {
 		f.partitions[i].finish(c, confirmOwner, now)
 	}
-	f.planReads(&c.readers, now)
+	f.planReads(c, now)
 	named := f.partitions[:0]
 	for i := range f.partitions {
 		p := &f.partitions[i]
@@ -174,7 +174,7 @@ func (f *fetched) finish(ctx context.Context, c *conn) {
 // showsMarkers recognizes the Reader of segmentio/kafka-go by its pair of versions, which no other client has. It hands markers
 // to its application as if they were records. So it gets none that moves it past offsets without records, and passes those with
 // the next record.
-func (c *conn) showsMarkers(req *kmsg.FetchRequest) bool {
+func (c *fetcher) showsMarkers(req *kmsg.FetchRequest) bool {
 	return c.oldestAPIVersions && req.Version == 10
 }
 
@@ -185,7 +185,7 @@ func (p *fetchedPartition) hideGapAtEnd() {
 	}
 }
 
-func (p *fetchedPartition) begin(c *conn, r *partitionReader, err error) {
+func (p *fetchedPartition) begin(c *fetcher, r *partitionReader, err error) {
 	p.reader, p.err = r, err
 	if r == nil {
 		return
@@ -196,10 +196,10 @@ func (p *fetchedPartition) begin(c *conn, r *partitionReader, err error) {
 	if r.inDeletedTopic(p.offset) && !r.log.SameAsBefore() {
 		p.err = offsetlog.ErrOutOfRange
 	}
-	r.loaded.Topic.Kafka().Fetchers().Begin(c, p.offset, c.asFetcher)
+	r.loaded.Topic.Kafka().Fetchers().Begin(c.client, p.offset, c.asFetcher)
 }
 
-func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) error, now time.Time) {
+func (p *fetchedPartition) finish(c *fetcher, confirmOwner func(*openPartition) error, now time.Time) {
 	r := p.reader
 	if r == nil {
 		return
@@ -208,17 +208,17 @@ func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) err
 		p.err = cmp.Or(confirmOwner(&r.openPartition), p.err)
 	}
 	fetchers := r.loaded.Topic.Kafka().Fetchers()
-	fetchers.End(c, p.offset, p.messages, int64(p.bytes), now)
+	fetchers.End(c.client, p.offset, p.messages, int64(p.bytes), now)
 	if r.log.UsesStore() {
-		fetchers.SetWaitsForStore(c, p.bytes == 0 && (p.waitsForStore || errors.Is(p.err, ledger.ErrUnreadable)))
+		fetchers.SetWaitsForStore(c.client, p.bytes == 0 && (p.waitsForStore || errors.Is(p.err, ledger.ErrUnreadable)))
 	}
 	r.reached.offset = p.offset
 	r.atEnd = p.err == nil && p.offset >= (offsetlog.Tail{Stable: p.stable, End: p.end}).Limit(p.committed)
 	if !p.waitsForTurn { // an object store is fast only if all partitions read at once
-		c.readers.catchUp.Served(&r.catchUp, p.bytes, p.isBehind() && !r.log.UsesStore())
+		c.catchUp.Served(&r.catchUp, p.bytes, p.isBehind() && !r.log.UsesStore())
 	}
 	if p.isBehind() && r.log.UsesStore() {
-		c.readers.plan(p)
+		c.plan(p)
 	}
 	if p.endsInGap {
 		skip := kafkabatch.SkipBatch(p.offset)

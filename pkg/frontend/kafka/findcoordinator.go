@@ -25,7 +25,7 @@ const (
 const codeNoTransactions = 31
 
 // FindCoordinator names the broker of a group or a transactional id, or the one that should take it.
-func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinatorRequest) kmsg.Response {
+func handleFindCoordinator(ctx context.Context, c *client, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, ownerPatience)
 	defer cancel()
 	keys := req.CoordinatorKeys
@@ -35,14 +35,14 @@ func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinat
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	switch req.CoordinatorType {
 	case groupKey:
-		resp.Coordinators = c.findCoordinators(ctx, keys, coordinator.TopicOf)
-		c.refuseKeys(ctx, resp.Coordinators, authz.DescribeGroup, codeGroupNotAuthorized)
+		resp.Coordinators = findCoordinators(ctx, c, keys, coordinator.TopicOf)
+		refuseKeys(ctx, c, resp.Coordinators, authz.DescribeGroup, codeGroupNotAuthorized)
 	case transactionKey:
 		if c.front.core.Transactions != nil {
-			resp.Coordinators = c.findCoordinators(ctx, keys, func(id string) string {
+			resp.Coordinators = findCoordinators(ctx, c, keys, func(id string) string {
 				return transactions.TopicOf(transactions.CoordinatorOf(id))
 			})
-			c.refuseKeys(ctx, resp.Coordinators, authz.DescribeTransactionalID, codeTransactionalIDDenied)
+			refuseKeys(ctx, c, resp.Coordinators, authz.DescribeTransactionalID, codeTransactionalIDDenied)
 			break
 		}
 		c.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", c.clientID, "reason", errNoTransactions)
@@ -59,7 +59,7 @@ func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinat
 }
 
 // refuseKeys takes back the answers that the client may not have. Of all its requests, only this one can tell it why.
-func (c *conn) refuseKeys(ctx context.Context, found []kmsg.FindCoordinatorResponseCoordinator, need authz.Need, code int16) {
+func refuseKeys(ctx context.Context, c *client, found []kmsg.FindCoordinatorResponseCoordinator, need authz.Need, code int16) {
 	for i, f := range found {
 		if err := c.authorize(ctx, authz.Request{Need: need, Name: f.Key}); isDenial(err) {
 			c.Warn(ingress.KindNotAdmitted, "Kafka request denied", "client", c.clientID, "reason", err)
@@ -76,8 +76,8 @@ func noCoordinators(keys []string, code int16, why string) []kmsg.FindCoordinato
 	return all
 }
 
-func (c *conn) findCoordinators(
-	ctx context.Context, keys []string, topicOf func(key string) string,
+func findCoordinators(
+	ctx context.Context, c *client, keys []string, topicOf func(key string) string,
 ) []kmsg.FindCoordinatorResponseCoordinator {
 	byTopic := map[string][]int{}
 	for i, id := range keys {
@@ -85,7 +85,7 @@ func (c *conn) findCoordinators(
 		byTopic[topic] = append(byTopic[topic], i)
 	}
 	all := noCoordinators(keys, codeCoordinatorNotAvailable, "the coordinator's broker has no Kafka listener of this name")
-	topics, live := slices.Collect(maps.Keys(byTopic)), c.front.nodes.live(ctx, c.Listener)
+	topics, live := slices.Collect(maps.Keys(byTopic)), c.front.nodes.live(ctx, c.listener)
 	jobs.All(len(topics), func(i int) {
 		at, err := c.front.bundles.Locate(ctx, topics[i], false)
 		n, listens := live[at.Service().Any()]

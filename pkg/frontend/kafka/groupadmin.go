@@ -14,7 +14,7 @@ import (
 	"geminga/pkg/security/authz"
 )
 
-func handleListGroups(ctx context.Context, c *conn, req *kmsg.ListGroupsRequest) kmsg.Response {
+func handleListGroups(ctx context.Context, c *client, req *kmsg.ListGroupsRequest) kmsg.Response {
 	passes := func(filter []string, value string) bool {
 		return len(filter) == 0 || slices.ContainsFunc(filter, func(s string) bool { return strings.EqualFold(s, value) })
 	}
@@ -32,7 +32,7 @@ func handleListGroups(ctx context.Context, c *conn, req *kmsg.ListGroupsRequest)
 }
 
 // DescribeGroups shows classic groups. As in Kafka, any other is dead, and from version 6 on not found.
-func handleDescribeGroups(ctx context.Context, c *conn, req *kmsg.DescribeGroupsRequest) kmsg.Response {
+func handleDescribeGroups(ctx context.Context, c *client, req *kmsg.DescribeGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	for _, id := range distinct(req.Groups, itself) {
 		g := kmsg.NewDescribeGroupsResponseGroup()
@@ -69,7 +69,7 @@ func notFound(d *group.Description, wantedType string) *string {
 	return orNull(fmt.Sprintf("Group %.200s is not a %s group.", d.ID, wantedType))
 }
 
-func handleConsumerGroupDescribe(ctx context.Context, c *conn, req *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
+func handleConsumerGroupDescribe(ctx context.Context, c *client, req *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	for _, id := range distinct(req.Groups, itself) {
 		g := kmsg.NewConsumerGroupDescribeResponseGroup()
@@ -81,7 +81,7 @@ func handleConsumerGroupDescribe(ctx context.Context, c *conn, req *kmsg.Consume
 			g.ErrorCode, g.ErrorMessage = int16(group.GroupIDNotFound), notFound(&d, group.TypeConsumer)
 		default:
 			g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = d.State, d.Generation, d.Generation, d.Protocol
-			g.Members = c.describeConsumers(id, d.Members)
+			g.Members = describeConsumers(c, id, d.Members)
 			if req.IncludeAuthorizedOperations {
 				g.AuthorizedOperations = c.authorizedOperations(ctx, acl.Group, authz.Request{Name: id})
 			}
@@ -91,8 +91,8 @@ func handleConsumerGroupDescribe(ctx context.Context, c *conn, req *kmsg.Consume
 	return resp
 }
 
-func (c *conn) describeConsumers(
-	groupID string, members []group.MemberDescription,
+func describeConsumers(
+	c *client, groupID string, members []group.MemberDescription,
 ) (out []kmsg.ConsumerGroupDescribeResponseGroupMember) {
 	names := map[group.TopicID]string{}
 	for _, m := range members {
@@ -129,7 +129,7 @@ func memberType(m *group.MemberDescription) int8 {
 	return consumerMember
 }
 
-func handleDeleteGroups(ctx context.Context, c *conn, req *kmsg.DeleteGroupsRequest) kmsg.Response {
+func handleDeleteGroups(ctx context.Context, c *client, req *kmsg.DeleteGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	for _, id := range req.Groups {
 		code := c.groupCode(c.front.shares.Delete(ctx, c.groupCaller(), id))
@@ -138,7 +138,7 @@ func handleDeleteGroups(ctx context.Context, c *conn, req *kmsg.DeleteGroupsRequ
 	return resp
 }
 
-func handleOffsetDelete(ctx context.Context, c *conn, req *kmsg.OffsetDeleteRequest) kmsg.Response {
+func handleOffsetDelete(ctx context.Context, c *client, req *kmsg.OffsetDeleteRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	partitions := map[string][]int32{}
 	var names []string // of resp.Topics, as the groups know them

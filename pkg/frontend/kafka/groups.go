@@ -111,12 +111,12 @@ func (f *Frontend) shownName(topic string) string {
 	return topic
 }
 
-func (c *conn) groupClient() group.Client {
-	return group.Client{ID: c.clientID, Host: "/" + c.Host(), Role: c.login.identity.Role}
+func (c *client) groupClient() group.Client {
+	return group.Client{ID: c.clientID, Host: "/" + c.Host(), Role: c.identity.Role}
 }
 
-func (c *conn) groupCaller() coordinator.Caller {
-	return coordinator.Caller{Identity: c.login.identity, Authorizer: c.front.core.Catalog.Authorizer}
+func (c *client) groupCaller() coordinator.Caller {
+	return coordinator.Caller{Identity: c.identity, Authorizer: c.front.core.Catalog.Authorizer}
 }
 
 // groupUse is a group, with what a request needs on the topics that it names.
@@ -131,13 +131,13 @@ func describing(groupID string) groupUse { return groupUse{groupID, authz.Descri
 func (g groupUse) on(name naming.TopicName) authz.Request { return authz.InGroup(g.need, name, g.id) }
 
 // sees reports whether the client is shown that a group has a topic, which is given by its full name.
-func (c *conn) sees(groupID, topic string) bool {
+func (c *client) sees(groupID, topic string) bool {
 	name, err := naming.ParseTopicName(topic)
 	return err == nil && c.may(describing(groupID).on(name))
 }
 
 // consumableName translates the name of a topic that the client may use in a group, whether it exists or not.
-func (c *conn) consumableName(ctx context.Context, topic string, g groupUse) (naming.TopicName, error) {
+func (c *client) consumableName(ctx context.Context, topic string, g groupUse) (naming.TopicName, error) {
 	name, err := c.front.topicName(topic)
 	if err != nil {
 		return name, fmt.Errorf("%w: %w", errBadName, err)
@@ -146,7 +146,7 @@ func (c *conn) consumableName(ctx context.Context, topic string, g groupUse) (na
 }
 
 // consumableTopic is consumableName with what the topic is now. One that does not exist has no partitions.
-func (c *conn) consumableTopic(ctx context.Context, topic string, g groupUse) (group.Topic, error) {
+func (c *client) consumableTopic(ctx context.Context, topic string, g groupUse) (group.Topic, error) {
 	name, err := c.consumableName(ctx, topic, g)
 	if err != nil {
 		return group.Topic{}, err
@@ -172,7 +172,7 @@ type askedTopic struct {
 	err error
 }
 
-func (c *conn) consumableTopics(ctx context.Context, g groupUse, n int, ref func(i int) topicRef) []askedTopic {
+func (c *client) consumableTopics(ctx context.Context, g groupUse, n int, ref func(i int) topicRef) []askedTopic {
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 	defer cancel()
 	topics, unlearned := make([]askedTopic, n), c.front.learnIDs(ctx, n, ref)
@@ -192,7 +192,7 @@ func (c *conn) consumableTopics(ctx context.Context, g groupUse, n int, ref func
 }
 
 // offsetCode says why a group can have no offset in a partition.
-func (c *conn) offsetCode(t askedTopic, partition int32) int16 {
+func (c *client) offsetCode(t askedTopic, partition int32) int16 {
 	switch err := t.err; {
 	case errors.Is(err, authz.ErrDenied):
 		return codeTopicNotAuthorized
@@ -207,7 +207,7 @@ func (c *conn) offsetCode(t askedTopic, partition int32) int16 {
 }
 
 // groupCode returns the code for the results of a coordinator's method. Clients repeat the request after any but a denial.
-func (c *conn) groupCode(code group.Code, err error) int16 {
+func (c *client) groupCode(code group.Code, err error) int16 {
 	switch {
 	case err == nil:
 		return int16(code)

@@ -10,7 +10,6 @@ import (
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/kafkaimport"
 	"geminga/pkg/security/authz"
-	"geminga/pkg/sys/eventloop"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -28,7 +27,7 @@ func isImport(h header, r reader) bool {
 
 // handleImport stores stretches of a Kafka's partitions, and answers with each partition's end as its base offset. The source has
 // accepted these records, so no schema, rate or quota applies, and only a superuser may send them.
-func handleImport(ctx context.Context, c *conn, req *kmsg.ProduceRequest) kmsg.Response {
+func handleImport(ctx context.Context, c *client, req *kmsg.ProduceRequest) kmsg.Response {
 	var keys []partitionKey
 	var stretches [][]byte
 	for _, t := range req.Topics {
@@ -40,7 +39,7 @@ func handleImport(ctx context.Context, c *conn, req *kmsg.ProduceRequest) kmsg.R
 	c.openPartitions(ctx, keys, authz.Produce, func(i int, p openPartition, err error) {
 		results[i] = kmsg.NewProduceResponseTopicPartition()
 		if err == nil {
-			results[i].BaseOffset, err = c.importStretch(ctx, &p, stretches[i])
+			results[i].BaseOffset, err = importStretch(ctx, c, &p, stretches[i])
 		}
 		results[i].Partition, results[i].ErrorCode = keys[i].index, codeOf(err)
 		if err != nil {
@@ -55,22 +54,7 @@ func handleImport(ctx context.Context, c *conn, req *kmsg.ProduceRequest) kmsg.R
 	return resp
 }
 
-// produceOrImport decodes a large import only for a superuser, since that takes several times its size.
-func (c *conn) produceOrImport(root *eventloop.Root, h header, r reader) (handled bool, _ error) {
-	if !isImport(h, r) {
-		return c.handleProduce(root, h, r)
-	}
-	return c.start(r.b, func(body []byte, a *answer) error {
-		if len(body) > maxRequest {
-			if err := c.asSuperuser(c.ctx); err != nil {
-				return err
-			}
-		}
-		return c.decodeAndHandle(h, body, a)
-	}), nil
-}
-
-func (c *conn) importStretch(ctx context.Context, p *openPartition, encoded []byte) (end int64, _ error) {
+func importStretch(ctx context.Context, c *client, p *openPartition, encoded []byte) (end int64, _ error) {
 	if err := c.asSuperuser(ctx); err != nil {
 		return 0, err
 	}

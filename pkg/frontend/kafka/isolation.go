@@ -66,7 +66,7 @@ func (l *abortedList) encode(w *writer) {
 
 // DescribeProducers lists the idempotent and transactional producers that partitions remember, and where their open transactions
 // begin.
-func handleDescribeProducers(ctx context.Context, c *conn, req *kmsg.DescribeProducersRequest) kmsg.Response {
+func handleDescribeProducers(ctx context.Context, c *client, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	var keys []partitionKey
 	req.Topics = distinct(req.Topics, func(t kmsg.DescribeProducersRequestTopic) string { return t.Topic })

@@ -17,10 +17,27 @@ type apiKey struct {
 	beforeLogin bool
 }
 
-func serve[R kmsg.Request](least, most int16, handle func(context.Context, *conn, R) kmsg.Response) apiKey {
+// serve is for a handler that needs to know only who asks.
+func serve[R kmsg.Request](least, most int16, handle func(context.Context, *client, R) kmsg.Response) apiKey {
+	return servePart(least, most, handle, func(c *conn) *client { return &c.client })
+}
+
+// serveFetcher is for a handler that uses the partitions which its connection reads.
+func serveFetcher[R kmsg.Request](least, most int16, handle func(context.Context, *fetcher, R) kmsg.Response) apiKey {
+	return servePart(least, most, handle, func(c *conn) *fetcher { return &c.fetcher })
+}
+
+// serveLogin is for a step of the login.
+func serveLogin[R kmsg.Request](least, most int16, handle func(context.Context, *login, R) kmsg.Response) apiKey {
+	return servePart(least, most, handle, func(c *conn) *login { return &c.login }).alsoBeforeLogin()
+}
+
+func servePart[P any, R kmsg.Request](
+	least, most int16, handle func(context.Context, P, R) kmsg.Response, partOf func(*conn) P,
+) apiKey {
 	return apiKey{least: least, most: most, served: true,
 		handle: func(ctx context.Context, c *conn, req kmsg.Request) kmsg.Response {
-			return handle(ctx, c, req.(R))
+			return handle(ctx, partOf(c), req.(R))
 		}}
 }
 
@@ -33,10 +50,10 @@ func (k apiKey) alsoBeforeLogin() apiKey {
 func keyTable() []apiKey {
 	return []apiKey{
 		kmsg.Produce:              serve(0, 13, handleImport),
-		kmsg.Fetch:                serve(4, 18, handleFetch),
-		kmsg.ListOffsets:          serve(1, 11, handleListOffsets),
+		kmsg.Fetch:                serveFetcher(4, 18, handleFetch),
+		kmsg.ListOffsets:          serveFetcher(1, 11, handleListOffsets),
 		kmsg.Metadata:             serve(0, 13, handleMetadata),
-		kmsg.OffsetForLeaderEpoch: serve(2, 4, handleOffsetForLeaderEpoch),
+		kmsg.OffsetForLeaderEpoch: serveFetcher(2, 4, handleOffsetForLeaderEpoch),
 		kmsg.InitProducerID:       serve(0, 5, handleInitProducerID),
 
 		kmsg.CreateTopics:               serve(0, 7, handleCreateTopics),
@@ -79,7 +96,7 @@ func keyTable() []apiKey {
 
 		kmsg.ShareGroupHeartbeat:       serveShare(1, 1, (*sharing.Service).Heartbeat),
 		kmsg.ShareGroupDescribe:        serveShare(1, 1, (*sharing.Service).Describe),
-		kmsg.ShareFetch:                serve(1, 2, handleShareFetch),
+		kmsg.ShareFetch:                serveFetcher(1, 2, handleShareFetch),
 		kmsg.ShareAcknowledge:          serveShare(1, 2, (*sharing.Service).Acknowledge),
 		kmsg.DescribeShareGroupOffsets: serveShare(0, 1, (*sharing.Service).DescribeOffsets),
 		kmsg.AlterShareGroupOffsets:    serveShare(0, 0, (*sharing.Service).AlterOffsets),
@@ -94,7 +111,7 @@ func keyTable() []apiKey {
 		kmsg.ListTransactions:     serve(0, 1, handleListTransactions),
 
 		kmsg.ApiVersions:      serve(0, 4, handleAPIVersions).alsoBeforeLogin(),
-		kmsg.SASLHandshake:    serve(0, 1, handleSASLHandshake).alsoBeforeLogin(),
-		kmsg.SASLAuthenticate: serve(0, 2, handleSASLAuthenticate).alsoBeforeLogin(),
+		kmsg.SASLHandshake:    serveLogin(0, 1, handleSASLHandshake),
+		kmsg.SASLAuthenticate: serveLogin(0, 2, handleSASLAuthenticate),
 	}
 }

@@ -30,7 +30,7 @@ const (
 )
 
 // ListOffsets finds the end of a partition, its start, the bounds of its tiers, or the first record at or after a time.
-func handleListOffsets(ctx context.Context, c *conn, req *kmsg.ListOffsetsRequest) kmsg.Response {
+func handleListOffsets(ctx context.Context, c *fetcher, req *kmsg.ListOffsetsRequest) kmsg.Response {
 	resp := kmsg.NewPtrListOffsetsResponse()
 	var keys []partitionKey
 	var times []int64

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"time"
 
 	"geminga/pkg/security/auth"
@@ -23,24 +24,29 @@ const (
 	loginDone
 )
 
-// login is the authentication of one connection. It does no I/O.
+// login is the authentication of one connection. Its states are here, and the SASL mechanisms in sasl.go.
 type login struct {
+	ctx    context.Context // ends with the connection
+	client *client         // gets its identity from here
+
 	state     loginState
 	bySASL    bool            // the listener demands it
 	mechanism string          // of the last SaslHandshake
 	exchange  *scram.Exchange // between the two rounds of SCRAM
-	identity  auth.Identity
-	admitted  bool // a login has succeeded; that stays true while the client logs in again
+	admitted  bool            // a login has succeeded; that stays true while the client logs in again
 }
 
-func newLogin(bySASL, brokerAuthenticates bool) login {
+func newLogin(ctx context.Context, c *client, bySASL bool) login {
+	l := login{ctx: ctx, client: c, bySASL: bySASL}
 	switch {
 	case bySASL:
-		return login{state: loginBeforeHandshake, bySASL: true}
-	case brokerAuthenticates:
-		return login{state: loginByCertificate}
+		l.state = loginBeforeHandshake
+	case c.front.core.Options.Authenticator != nil:
+		l.state = loginByCertificate
+	default:
+		l.state, l.admitted = loginDone, true
 	}
-	return login{state: loginDone, admitted: true}
+	return l
 }
 
 // check returns why a request may not be served now. It is not for the state loginByCertificate.
@@ -48,7 +54,7 @@ func (l *login) check(now time.Time) error {
 	switch {
 	case !l.admitted:
 		return errNotLoggedIn
-	case !l.identity.Expires.IsZero() && l.identity.Expired(now):
+	case !l.client.identity.Expires.IsZero() && l.client.identity.Expired(now):
 		return auth.ErrExpired
 	}
 	return nil
@@ -64,9 +70,9 @@ func (l *login) handshake(mechanism string, version int16) {
 
 // accept ends a login whose credentials are good.
 func (l *login) accept(id auth.Identity) error {
-	if l.admitted && id.Role != l.identity.Role {
+	if l.admitted && id.Role != l.client.identity.Role {
 		return errOtherRole
 	}
-	l.state, l.identity, l.admitted = loginDone, id, true
+	l.state, l.client.identity, l.admitted = loginDone, id, true
 	return nil
 }

@@ -24,10 +24,10 @@ const ownerPatience = 2 * time.Second
 // Metadata names the brokers, and the leader of each partition: the owner of its bundle, or the broker that should take it.
 // Without names it lists those topics of the default namespace that the client may use. A missing topic is created if the
 // client asks for that and the policies allow it.
-func handleMetadata(ctx context.Context, c *conn, req *kmsg.MetadataRequest) kmsg.Response {
+func handleMetadata(ctx context.Context, c *client, req *kmsg.MetadataRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 	defer cancel()
-	resp, live := kmsg.NewPtrMetadataResponse(), c.front.nodes.live(ctx, c.Listener)
+	resp, live := kmsg.NewPtrMetadataResponse(), c.front.nodes.live(ctx, c.listener)
 	resp.ClusterID = orNull(c.front.own.ClusterID(ctx))
 	brokers := sortedNodes(live)
 	for _, n := range brokers {
@@ -36,7 +36,7 @@ func handleMetadata(ctx context.Context, c *conn, req *kmsg.MetadataRequest) kms
 	if len(resp.Brokers) > 0 {
 		resp.ControllerID = resp.Brokers[0].NodeID // any broker takes an administrator's requests
 	}
-	topics := c.askedTopics(ctx, req)
+	topics := askedTopics(ctx, c, req)
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		var err error
 		if topics, err = c.allTopics(ctx); err != nil {
@@ -72,7 +72,7 @@ type namedTopic struct {
 }
 
 // askedTopics returns each topic once, however often the request names it.
-func (c *conn) askedTopics(ctx context.Context, req *kmsg.MetadataRequest) []namedTopic {
+func askedTopics(ctx context.Context, c *client, req *kmsg.MetadataRequest) []namedTopic {
 	var refs []topicRef
 	for _, t := range req.Topics {
 		refs = append(refs, refIn(orEmpty(t.Topic) == "" && req.Version >= 12, orEmpty(t.Topic), t.TopicID))
@@ -84,7 +84,7 @@ func (c *conn) askedTopics(ctx context.Context, req *kmsg.MetadataRequest) []nam
 		t := &topics[i]
 		if !refs[i].byID {
 			t.name = refs[i].name
-			t.info, t.err = c.describeOrCreate(ctx, t.name, req.Version < 4 || req.AllowAutoTopicCreation)
+			t.info, t.err = describeOrCreate(ctx, c, t.name, req.Version < 4 || req.AllowAutoTopicCreation)
 			return
 		}
 		t.info, t.err = c.describeRef(ctx, refs[i], authz.Lookup, unlearned)
@@ -134,7 +134,7 @@ func (f *Frontend) metadataOf(ctx context.Context, t namedTopic, leaders leaders
 	return out
 }
 
-func (c *conn) allTopics(ctx context.Context) (topics []namedTopic, _ error) {
+func (c *client) allTopics(ctx context.Context) (topics []namedTopic, _ error) {
 	all, err := c.front.core.Catalog.DescribeAll(ctx, c.front.own.Namespace)
 	for _, t := range all {
 		if c.may(authz.OnTopic(authz.Lookup, t.Name, "")) {
@@ -144,7 +144,7 @@ func (c *conn) allTopics(ctx context.Context) (topics []namedTopic, _ error) {
 	return topics, err
 }
 
-func (c *conn) describeOrCreate(ctx context.Context, name string, create bool) (catalog.TopicInfo, error) {
+func describeOrCreate(ctx context.Context, c *client, name string, create bool) (catalog.TopicInfo, error) {
 	records := c.front.core.Catalog
 	t, missing := c.describe(ctx, name, authz.Lookup)
 	if !create || !errors.Is(missing, catalog.ErrNoSuchTopic) {

@@ -16,15 +16,15 @@ import (
 const commitByIDSince = 10
 
 // OffsetCommit stores the offsets that have no fault of their own, all of them or none.
-func handleOffsetCommit(ctx context.Context, c *conn, req *kmsg.OffsetCommitRequest) kmsg.Response {
-	return c.commitOffsets(ctx, req, 0, func(commit group.Commit) int16 {
+func handleOffsetCommit(ctx context.Context, c *client, req *kmsg.OffsetCommitRequest) kmsg.Response {
+	return commitOffsets(ctx, c, req, 0, func(commit group.Commit) int16 {
 		return c.groupCode(c.front.groups.Commit(ctx, c.groupCaller(), commit))
 	})
 }
 
 // commitOffsets answers each partition with refusal, unless that is 0.
-func (c *conn) commitOffsets(
-	ctx context.Context, req *kmsg.OffsetCommitRequest, refusal int16, store func(group.Commit) int16,
+func commitOffsets(
+	ctx context.Context, c *client, req *kmsg.OffsetCommitRequest, refusal int16, store func(group.Commit) int16,
 ) *kmsg.OffsetCommitResponse {
 	refusal = cmp.Or(refusal, c.groupCode(0, c.authorize(ctx, authz.Request{Need: authz.UseGroup, Name: req.Group})))
 	commit := group.Commit{

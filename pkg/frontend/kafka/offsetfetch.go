@@ -15,11 +15,11 @@ import (
 )
 
 // OffsetFetch serves a list of groups from version 8 on. An older request is served as a list of one.
-func handleOffsetFetch(ctx context.Context, c *conn, req *kmsg.OffsetFetchRequest) kmsg.Response {
+func handleOffsetFetch(ctx context.Context, c *client, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version >= 8 {
 		for _, g := range distinct(req.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group }) {
-			resp.Groups = append(resp.Groups, c.fetchOffsets(ctx, &g, req.RequireStable, req.Version >= commitByIDSince))
+			resp.Groups = append(resp.Groups, fetchOffsets(ctx, c, &g, req.RequireStable, req.Version >= commitByIDSince))
 		}
 		return resp
 	}
@@ -30,7 +30,7 @@ func handleOffsetFetch(ctx context.Context, c *conn, req *kmsg.OffsetFetchReques
 	for _, t := range req.Topics {
 		asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
-	answer := c.fetchOffsets(ctx, &asked, req.RequireStable, false)
+	answer := fetchOffsets(ctx, c, &asked, req.RequireStable, false)
 	resp.ErrorCode = answer.ErrorCode
 	if answer.ErrorCode != 0 && req.Version < 2 { // it has errors only for partitions
 		for _, t := range asked.Topics {
@@ -49,8 +49,8 @@ func handleOffsetFetch(ctx context.Context, c *conn, req *kmsg.OffsetFetchReques
 
 // fetchOffsets answers null topics with all that the group has. With stable, the client must ask again for a partition whose
 // offset a transaction may still change.
-func (c *conn) fetchOffsets(
-	ctx context.Context, req *kmsg.OffsetFetchRequestGroup, stable, byID bool,
+func fetchOffsets(
+	ctx context.Context, c *client, req *kmsg.OffsetFetchRequestGroup, stable, byID bool,
 ) kmsg.OffsetFetchResponseGroup {
 	resp := kmsg.OffsetFetchResponseGroup{Group: req.Group}
 	from := group.Member{Group: req.Group, ID: orEmpty(req.MemberID), Generation: req.MemberEpoch}
@@ -69,7 +69,7 @@ func (c *conn) fetchOffsets(
 		}
 	}
 	asked := mergeTopics(req.Topics)
-	for i, t := range c.askedForOffsets(ctx, req.Group, asked, byID) {
+	for i, t := range askedForOffsets(ctx, c, req.Group, asked, byID) {
 		switch {
 		case t.err == nil:
 			resp.Topics = append(resp.Topics, offsetsIn(asked[i], byTopic[t.Name], 0))
@@ -102,8 +102,8 @@ func mergeTopics(topics []kmsg.OffsetFetchRequestGroupTopic) (merged []kmsg.Offs
 }
 
 // askedForOffsets finds the full names of topics. For those that are given by name, that takes no look at the metadata.
-func (c *conn) askedForOffsets(
-	ctx context.Context, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic, byID bool,
+func askedForOffsets(
+	ctx context.Context, c *client, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic, byID bool,
 ) []askedTopic {
 	if byID {
 		return c.consumableTopics(ctx, describing(groupID), len(topics), func(i int) topicRef {

@@ -10,7 +10,7 @@ import (
 
 // OffsetForLeaderEpoch tells where an epoch has ended. Nothing that a client has seen is ever truncated, so for every epoch
 // that is the end of the partition.
-func handleOffsetForLeaderEpoch(ctx context.Context, c *conn, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
+func handleOffsetForLeaderEpoch(ctx context.Context, c *fetcher, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	confirmOwner := c.front.confirmOwner(ctx)
 	for _, t := range req.Topics {

@@ -12,19 +12,19 @@ import (
 )
 
 // authorize returns nil if the client's role has a permission. It may block.
-func (c *conn) authorize(ctx context.Context, r authz.Request) error { return c.decide(ctx, r).Err }
+func (c *client) authorize(ctx context.Context, r authz.Request) error { return c.decide(ctx, r).Err }
 
-func (c *conn) decide(ctx context.Context, r authz.Request) authz.Decision {
-	return c.front.core.Catalog.Authorizer.Decide(ctx, c.login.identity, r)
+func (c *client) decide(ctx context.Context, r authz.Request) authz.Decision {
+	return c.front.core.Catalog.Authorizer.Decide(ctx, c.identity, r)
 }
 
 // may is authorize for the many items of a list. It does not block, and may lag behind a grant by a moment.
-func (c *conn) may(r authz.Request) bool {
-	return c.front.core.Catalog.Authorizer.AuthorizeByWatch(c.login.identity, r) == nil
+func (c *client) may(r authz.Request) bool {
+	return c.front.core.Catalog.Authorizer.AuthorizeByWatch(c.identity, r) == nil
 }
 
 // onCluster is authorize for a need on the cluster. adminResult has the code of its error.
-func (c *conn) onCluster(ctx context.Context, need authz.Need) error {
+func (c *client) onCluster(ctx context.Context, need authz.Need) error {
 	err := c.authorize(ctx, authz.Request{Need: need})
 	if isDenial(err) {
 		return fmt.Errorf("%w: %w", errNotForCluster, err)
@@ -41,14 +41,14 @@ func aboutGroup(err error) error {
 }
 
 // asSuperuser returns nil if the client is one.
-func (c *conn) asSuperuser(ctx context.Context) error { return c.onCluster(ctx, authz.Superuser) }
+func (c *client) asSuperuser(ctx context.Context) error { return c.onCluster(ctx, authz.Superuser) }
 
 // authorizedOperations returns a bit for each operation that the client may do on what a request names.
-func (c *conn) authorizedOperations(ctx context.Context, t acl.ResourceType, on authz.Request) (bits int32) {
+func (c *client) authorizedOperations(ctx context.Context, t acl.ResourceType, on authz.Request) (bits int32) {
 	on.OwnACLsOnly = true
 	for _, op := range t.Operations() {
 		on.Need = authz.NeedOf(t, op)
-		d := c.front.core.Catalog.Authorizer.DecideByWatch(c.login.identity, on)
+		d := c.front.core.Catalog.Authorizer.DecideByWatch(c.identity, on)
 		if d.Err == nil && (!d.OnlyOwn || c.front.groups.Check(ctx, c.groupCaller(), on.Need, on.Name) == nil) {
 			bits |= 1 << op
 		}
@@ -57,7 +57,7 @@ func (c *conn) authorizedOperations(ctx context.Context, t acl.ResourceType, on 
 }
 
 // clusterOperations are told only to a client that may describe the cluster, as in Kafka.
-func (c *conn) clusterOperations(ctx context.Context) int32 {
+func (c *client) clusterOperations(ctx context.Context) int32 {
 	if !c.may(authz.Request{Need: authz.DescribeCluster}) {
 		return 0
 	}
@@ -66,11 +66,11 @@ func (c *conn) clusterOperations(ctx context.Context) int32 {
 
 // serveAccess is serve for the requests about ACLs, users and quotas.
 func serveAccess[R kmsg.Request](least, most int16, handle func(accessadmin.Call, context.Context, R) kmsg.Response) apiKey {
-	return serve(least, most, func(ctx context.Context, c *conn, req R) kmsg.Response {
+	return serve(least, most, func(ctx context.Context, c *client, req R) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, adminPatience)
 		defer cancel()
-		records, who := c.front.core.Catalog, c.login.identity
-		audit := c.front.log.With("role", who.Role, "remote", c.Remote)
+		records, who := c.front.core.Catalog, c.identity
+		audit := c.front.log.With("role", who.Role, "remote", c.remote)
 		return handle(accessadmin.Call{Store: records.Access, Authorizer: records.Authorizer, Who: who, Audit: audit}, ctx, req)
 	})
 }

@@ -80,9 +80,9 @@ func (p *produceRequest) walk(
 	return !r.bad
 }
 
-// handleProduce publishes each partition's batch as one entry. Every value of acks but 0 is answered when a majority of the
+// handle publishes each partition's batch as one entry. Every value of acks but 0 is answered when a majority of the
 // replicas has the entry on disk.
-func (c *conn) handleProduce(root *eventloop.Root, h header, r reader) (handled bool, _ error) {
+func (pr *producer) handle(root *eventloop.Root, h header, r reader) (handled bool, _ error) {
 	if h.version < 3 {
 		return false, fmt.Errorf(
 			"version %d of Produce has a message format that is not supported: the client is older than Kafka 0.11", h.version)
@@ -92,61 +92,58 @@ func (c *conn) handleProduce(root *eventloop.Root, h header, r reader) (handled 
 	p := produceRequest{header: h, transactionalID: r.string(), acks: r.int16()}
 	r.int32() // the timeout
 	p.topics = r
-	st := &c.produce
-	if st.answer == nil {
-		c.closeRevoked()
-		switch missing, ok := c.missingSenders(&p); {
+	if pr.answer == nil {
+		pr.closeRevoked()
+		switch missing, ok := pr.missingSenders(&p); {
 		case !ok || r.bad:
 			return false, fmt.Errorf("%w: Produce, version %d, or it has more than %d partitions", errMalformed, h.version,
 				maxProducePartitions)
 		case len(missing) > 0:
-			c.openSenders(missing)
+			pr.openSenders(missing)
 			return false, nil
 		}
-		if !c.checkBatches(root, &p) {
+		if !pr.checkBatches(root, &p) {
 			return false, nil
 		}
-		p.throttleMillis = c.spend(quota.Producer, len(p.topics.b))
-		c.prepareAnswer(&p)
+		p.throttleMillis = pr.quota.spend(quota.Producer, len(p.topics.b))
+		pr.prepareAnswer(&p)
 	}
 	at := 0
 	p.walk(nil, func(name []byte, index int32, records []byte) bool {
 		at++
-		if at <= st.done {
+		if at <= pr.done {
 			return true
 		}
-		if !c.publish(&p, st.senderOf(&p, name, index), ledger.Payload{Data: records, Owner: root}, name, index) {
+		if !pr.publish(&p, pr.senderOf(&p, name, index), ledger.Payload{Data: records, Owner: root}, name, index) {
 			return false
 		}
-		st.done++
+		pr.done++
 		return true
 	})
-	if st.done < len(st.slots) {
+	if pr.done < len(pr.slots) {
 		return false, nil
 	}
-	c.endProduce()
+	pr.endProduce()
 	return true, nil
 }
 
-func (c *conn) endProduce() {
-	st := &c.produce
-	st.answer.waiting--
-	st.answer = nil
-	clear(st.failed)
-	clear(st.checked)
-	st.checked = st.checked[:0]
-	c.writeAnswers()
+func (pr *producer) endProduce() {
+	pr.answer.waiting--
+	pr.answer = nil
+	clear(pr.failed)
+	clear(pr.checks.results)
+	pr.checks.results = pr.checks.results[:0]
+	pr.pipeline.writeAnswers()
 }
 
 // missingSenders returns the partitions that have no producer yet, each once.
-func (c *conn) missingSenders(p *produceRequest) (missing []partitionKey, wellFormed bool) {
-	st := &c.produce
+func (pr *producer) missingSenders(p *produceRequest) (missing []partitionKey, wellFormed bool) {
 	var seen map[partitionKey]bool
 	wellFormed = p.walk(nil, func(name []byte, index int32, _ []byte) bool {
-		if st.senderOf(p, name, index) != nil {
+		if pr.senderOf(p, name, index) != nil {
 			return true
 		}
-		if key := p.keyOf(name, index); st.failed[key] == nil && !seen[key] {
+		if key := p.keyOf(name, index); pr.failed[key] == nil && !seen[key] {
 			if seen == nil {
 				seen = map[partitionKey]bool{}
 			}
@@ -158,11 +155,10 @@ func (c *conn) missingSenders(p *produceRequest) (missing []partitionKey, wellFo
 }
 
 // prepareAnswer writes the whole response, with room for each partition's result.
-func (c *conn) prepareAnswer(p *produceRequest) {
-	st := &c.produce
-	st.answer, st.number = c.answers.add()
-	st.slots, st.done = st.slots[:0], 0
-	w, topics, left := writer{b: st.answer.buf, flexible: p.topics.flexible}, p.topics, 0
+func (pr *producer) prepareAnswer(p *produceRequest) {
+	pr.answer, pr.number = pr.pipeline.answers.add()
+	pr.slots, pr.done = pr.slots[:0], 0
+	w, topics, left := writer{b: pr.answer.buf, flexible: p.topics.flexible}, p.topics, 0
 	w.begin(p.correlation)
 	w.length(max(0, topics.length()))
 	p.walk(func(name []byte, partitions int) {
@@ -178,7 +174,7 @@ func (c *conn) prepareAnswer(p *produceRequest) {
 		left = partitions
 	}, func(_ []byte, index int32, _ []byte) bool {
 		w.int32(index)
-		st.slots = append(st.slots, len(w.b))
+		pr.slots = append(pr.slots, len(w.b))
 		w.int16(0)  // the error
 		w.int64(-1) // the base offset
 		w.int64(-1) // the time of the append
@@ -198,28 +194,27 @@ func (c *conn) prepareAnswer(p *produceRequest) {
 	})
 	w.int32(p.throttleMillis)
 	w.noTags()
-	st.answer.buf, st.answer.waiting, st.answer.silent = w.b, 1, p.acks == 0
+	pr.answer.buf, pr.answer.waiting, pr.answer.silent = w.b, 1, p.acks == 0
 }
 
 // publish passes the next partition's batch on, or notes its error. False: a publish rate holds it back.
-func (c *conn) publish(p *produceRequest, s *sender, payload ledger.Payload, name []byte, index int32) bool {
-	st := &c.produce
-	checked := &st.checked[st.done]
+func (pr *producer) publish(p *produceRequest, s *sender, payload ledger.Payload, name []byte, index int32) bool {
+	checked := &pr.checks.results[pr.done]
 	h, err := &checked.Header, checked.err
 	switch {
 	case s == nil:
-		err = cmp.Or(st.failed[p.keyOf(name, index)], topic.ErrDropped)
+		err = cmp.Or(pr.failed[p.keyOf(name, index)], topic.ErrDropped)
 	case err == nil:
-		payload, err = c.toStore(s, checked, payload)
+		payload, err = pr.toStore(s, checked, payload)
 	}
 	if s != nil {
 		err = s.keepOrder(h, err)
 	}
-	sent := st.newToken()
-	*sent = sentBatch{answer: st.number, place: st.slots[st.done], idempotent: h.ProducerID >= 0, abortable: p.version >= 11}
+	sent := pr.newToken()
+	*sent = sentBatch{answer: pr.number, place: pr.slots[pr.done], idempotent: h.ProducerID >= 0, abortable: p.version >= 11}
 	if err != nil {
-		st.answer.waiting++
-		c.received(&topic.Receipt{Token: sent, Err: err})
+		pr.answer.waiting++
+		pr.received(&topic.Receipt{Token: sent, Err: err})
 		return true
 	}
 	m := topic.Message{Payload: payload, Messages: h.Records, Token: sent, LeaderEpoch: -1}
@@ -227,24 +222,24 @@ func (c *conn) publish(p *produceRequest, s *sender, payload ledger.Payload, nam
 	if k := s.Loaded.Policies().Kafka; k != nil {
 		m.AppendTime = k.AppendTime
 	}
-	if c.Publish(&s.Sender, &m, &st.meta) == nil {
-		st.spareTokens = append(st.spareTokens, sent)
+	if pr.socket.Publish(&s.Sender, &m, &pr.meta) == nil {
+		pr.spareTokens = append(pr.spareTokens, sent)
 		return false
 	}
-	st.answer.waiting++
+	pr.answer.waiting++
 	return true
 }
 
 // received puts the result of one batch into its answer.
-func (c *conn) received(r *topic.Receipt) {
+func (pr *producer) received(r *topic.Receipt) {
 	sent := r.Token.(*sentBatch)
-	c.produce.spareTokens = append(c.produce.spareTokens, sent)
-	a := c.answers.at(sent.answer)
+	pr.spareTokens = append(pr.spareTokens, sent)
+	a := pr.pipeline.answers.at(sent.answer)
 	result := a.buf[sent.place:]
 	a.waiting--
-	s := c.produce.byID[r.ProducerID]
+	s := pr.byID[r.ProducerID]
 	if s != nil {
-		s.Answered(c.IO.Loop().Now())
+		s.Answered(pr.socket.IO.Loop().Now())
 	}
 	if r.Err == nil {
 		binary.BigEndian.PutUint64(result[2:], uint64(r.Offset))
@@ -258,9 +253,9 @@ func (c *conn) received(r *topic.Receipt) {
 	binary.BigEndian.PutUint16(result, uint16(code))
 	a.failed = true
 	if sent.idempotent && retriable(code) {
-		c.ending = errMustRetry
+		pr.pipeline.ending = errMustRetry
 	}
 	if s != nil && errors.Is(r.Err, topic.ErrDropped) {
-		c.closeSender(s)
+		pr.closeSender(s)
 	}
 }

@@ -21,6 +21,14 @@ import (
 // request is checked on a goroutine, while the connection waits.
 const inflateOnLoop = 512 << 10
 
+// batchChecks has the results for the batches of the present Produce, and makes the checks that would hold up the loop.
+type batchChecks struct {
+	ctx   context.Context // ends with the connection
+	front *Frontend
+
+	results []checkedBatch // for each partition
+}
+
 // checkedBatch is the result for one partition of a Produce.
 type checkedBatch struct {
 	kafkabatch.Checked
@@ -29,51 +37,50 @@ type checkedBatch struct {
 
 // largeBatch is one that is checked on a goroutine: for its size, or because it names a schema that may be new.
 type largeBatch struct {
-	place   int // in produceState.checked
+	place   int // in batchChecks.results
 	records []byte
 	rules   kafkabatch.Rules
 }
 
 // checkBatches checks all batches of a request before any is published. If it returns false, the request comes again when that is
 // done.
-func (c *conn) checkBatches(root *eventloop.Root, p *produceRequest) bool {
-	st := &c.produce
-	if len(st.checked) > 0 {
+func (pr *producer) checkBatches(root *eventloop.Root, p *produceRequest) bool {
+	if len(pr.checks.results) > 0 {
 		return true
 	}
-	checker := c.front.checkers.Get().(*kafkabatch.Checker)
-	defer c.front.checkers.Put(checker)
-	now, budget := c.IO.Loop().Now().UnixMilli(), inflateOnLoop
+	checker := pr.client.front.checkers.Get().(*kafkabatch.Checker)
+	defer pr.client.front.checkers.Put(checker)
+	now, budget := pr.socket.IO.Loop().Now().UnixMilli(), inflateOnLoop
 	var large []largeBatch
 	p.walk(nil, func(name []byte, index int32, records []byte) bool {
 		var rules kafkabatch.Rules
-		if s := st.senderOf(p, name, index); s != nil {
+		if s := pr.senderOf(p, name, index); s != nil {
 			rules = topicconfig.BatchRules(s.Loaded.Policies(), now)
-			rules.Validate = c.validatorOf(s)
+			rules.Validate = pr.validatorOf(s)
 		}
 		var result checkedBatch
 		result.Checked, result.err = checker.Check(records, rules, max(0, budget))
 		budget -= result.Inflated
-		if refusal := c.refusalOf(p, &result.Header, records); refusal != nil {
+		if refusal := pr.refusalOf(p, &result.Header, records); refusal != nil {
 			result.err = refusal
 		} else if errors.Is(result.err, kafkabatch.ErrInflatesTooFar) || errors.Is(result.err, schemabridge.ErrUnregistered) {
-			large, budget = append(large, largeBatch{len(st.checked), records, rules}), 0
+			large, budget = append(large, largeBatch{len(pr.checks.results), records, rules}), 0
 		}
-		st.checked = append(st.checked, result)
+		pr.checks.results = append(pr.checks.results, result)
 		return true
 	})
 	if len(large) == 0 {
 		return true
 	}
 	root.Retain()
-	c.pause()
-	c.aside(func() { c.checkLarge(large) }, root.Release)
+	pr.pipeline.pause()
+	pr.pipeline.aside(func() { pr.checks.checkLarge(large) }, root.Release)
 	return false
 }
 
 // validatorOf returns nil unless the topic enforces schema validation.
-func (c *conn) validatorOf(s *sender) func(kafkabatch.Record) error {
-	bridge := c.front.core.Catalog.Schemas.Bridge
+func (pr *producer) validatorOf(s *sender) func(kafkabatch.Record) error {
+	bridge := pr.client.front.core.Catalog.Schemas.Bridge
 	if !*s.Loaded.Policies().SchemaValidation || !bridge.Active() {
 		return nil
 	}
@@ -84,60 +91,60 @@ func (c *conn) validatorOf(s *sender) func(kafkabatch.Record) error {
 }
 
 // awaitSchemas blocks until the broker knows all that producers have registered.
-func (c *conn) awaitSchemas() error {
-	ctx, cancel := context.WithTimeout(c.ctx, metadataPatience)
+func (bc *batchChecks) awaitSchemas() error {
+	ctx, cancel := context.WithTimeout(bc.ctx, metadataPatience)
 	defer cancel()
-	_, err := c.front.core.Catalog.Schemas.Bridge.Subjects.Fresh(ctx)
+	_, err := bc.front.core.Catalog.Schemas.Bridge.Subjects.Fresh(ctx)
 	return err
 }
 
 // refusalOf returns why a batch is refused whatever its records are.
-func (c *conn) refusalOf(p *produceRequest, h *kafkabatch.Header, records []byte) error {
+func (pr *producer) refusalOf(p *produceRequest, h *kafkabatch.Header, records []byte) error {
 	switch {
 	case p.acks < -1 || p.acks > 1:
 		return errBadAcks
-	case len(records) > c.front.core.Options.MaxMessageSize:
+	case len(records) > pr.client.front.core.Options.MaxMessageSize:
 		return errTooLarge
 	case h.Codec == kafkabatch.Zstd && p.version < 7:
 		return kafkabatch.ErrCodec
-	case h.Transactional && !c.mayUseTransactionalID(p.transactionalID):
+	case h.Transactional && !pr.mayUseTransactionalID(p.transactionalID):
 		return errTransactionalID
 	}
 	return nil
 }
 
 // checkLarge blocks. Each check may take MaxInflated of memory, so only a few run at a time.
-func (c *conn) checkLarge(batches []largeBatch) {
-	checker := c.front.checkers.Get().(*kafkabatch.Checker)
-	defer c.front.checkers.Put(checker)
-	awaitSchemas := sync.OnceValue(c.awaitSchemas)
+func (bc *batchChecks) checkLarge(batches []largeBatch) {
+	checker := bc.front.checkers.Get().(*kafkabatch.Checker)
+	defer bc.front.checkers.Put(checker)
+	awaitSchemas := sync.OnceValue(bc.awaitSchemas)
 	for _, b := range batches {
-		result := &c.produce.checked[b.place]
-		c.checkInTurn(checker, b, result)
+		result := &bc.results[b.place]
+		bc.checkInTurn(checker, b, result)
 		if !errors.Is(result.err, schemabridge.ErrUnregistered) {
 			continue
 		}
 		result.err = awaitSchemas()
 		if result.err == nil {
-			c.checkInTurn(checker, b, result)
+			bc.checkInTurn(checker, b, result)
 		}
 	}
 }
 
-func (c *conn) checkInTurn(checker *kafkabatch.Checker, b largeBatch, result *checkedBatch) {
+func (bc *batchChecks) checkInTurn(checker *kafkabatch.Checker, b largeBatch, result *checkedBatch) {
 	select {
-	case c.front.largeChecks <- struct{}{}:
+	case bc.front.largeChecks <- struct{}{}:
 		result.Checked, result.err = checker.Check(b.records, b.rules, kafkabatch.MaxInflated)
-		<-c.front.largeChecks
-	case <-c.ctx.Done():
+		<-bc.front.largeChecks
+	case <-bc.ctx.Done():
 		result.err = topic.ErrDropped
 	}
 }
 
 // toStore returns the payload of a batch that has passed its check.
-func (c *conn) toStore(s *sender, checked *checkedBatch, sent ledger.Payload) (ledger.Payload, error) {
+func (pr *producer) toStore(s *sender, checked *checkedBatch, sent ledger.Payload) (ledger.Payload, error) {
 	batch, replaced := checked.ToStore(sent.Data)
-	most := c.front.core.Options.MaxMessageSize
+	most := pr.client.front.core.Options.MaxMessageSize
 	if own := s.Loaded.Policies().MaxMessageSize; own != nil && *own > 0 {
 		most = min(most, int(*own))
 	}

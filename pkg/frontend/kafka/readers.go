@@ -7,6 +7,7 @@ import (
 
 	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/frontend/kafka/catchup"
+	"geminga/pkg/frontend/kafka/fetchsession"
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/security/authz"
@@ -29,7 +30,7 @@ type partitionReader struct {
 	checked   authz.Need // the last that the client was found to meet
 }
 
-func (r *partitionReader) allows(c *conn, need authz.Need) bool {
+func (r *partitionReader) allows(c *client, need authz.Need) bool {
 	if r.checked != need && c.may(authz.OnTopic(need, r.loaded.Name, "")) {
 		r.checked = need
 	}
@@ -42,8 +43,13 @@ type reached struct {
 	offset  int64
 }
 
-// readers are the partitions that a connection reads. Its handlers use them, and its loop while no handler runs.
-type readers struct {
+// fetcher is the consumer's side of a connection: the partitions that it reads, and its fetch session. Its handlers use it, and its
+// loop while no handler runs.
+type fetcher struct {
+	*client
+	quota *quotaMeter
+
+	session fetchsession.Session
 	byKey   map[partitionKey]*partitionReader
 	reached map[string]*reached // by the partition's full name
 	grants  int64               // Authorizer.GrantChanges when they were opened
@@ -59,49 +65,35 @@ type plannedRead struct {
 	committed bool
 }
 
-func (rs *readers) plan(p *fetchedPartition) {
+func (c *fetcher) plan(p *fetchedPartition) {
 	if !p.reader.ahead.Reads(p.offset, p.committed) {
-		rs.planned = append(rs.planned, plannedRead{p.reader, min(p.limit, maxFetch), p.committed})
+		c.planned = append(c.planned, plannedRead{p.reader, min(p.limit, maxFetch), p.committed})
 	}
 }
 
-// readAheadAfterWrite begins the planned reads in the loop's next turn, when the socket has the last answer. Begun earlier, they
-// would take the processors from that write, and the consumer would wait for them instead of working meanwhile.
-func (c *conn) readAheadAfterWrite() {
-	if len(c.readers.planned) == 0 {
-		return
-	}
-	c.Post(func() {
-		if !c.busy && !c.IsClosed {
-			c.readAhead()
-		}
-	})
-}
-
-func (c *conn) readAhead() {
-	for _, p := range c.readers.planned {
+func (c *fetcher) readAhead() {
+	for _, p := range c.planned {
 		p.reader.ahead = p.reader.log.ReadAhead(p.reader.next, p.maxBytes, p.committed, &c.front.ahead)
 	}
-	c.readers.planned = nil
+	c.planned = nil
 }
 
 // outdated reports that permissions have changed since the readers were opened.
-func (rs *readers) outdated(c *conn) bool {
+func (c *fetcher) outdated() bool {
 	changes, _ := c.front.core.Catalog.Authorizer.GrantChanges()
-	return changes != rs.grants
+	return changes != c.grants
 }
 
 // openReaders returns a reader or an error for each partition. It blocks while any has to be opened.
-func (c *conn) openReaders(ctx context.Context, keys []partitionKey, need authz.Need) ([]*partitionReader, []error) {
-	rs := &c.readers
+func (c *fetcher) openReaders(ctx context.Context, keys []partitionKey, need authz.Need) ([]*partitionReader, []error) {
 	changes, _ := c.front.core.Catalog.Authorizer.GrantChanges()
-	if changes != rs.grants || rs.byKey == nil || len(rs.byKey) > maxReaders {
-		rs.byKey, rs.grants = map[partitionKey]*partitionReader{}, changes
+	if changes != c.grants || c.byKey == nil || len(c.byKey) > maxReaders {
+		c.byKey, c.grants = map[partitionKey]*partitionReader{}, changes
 	}
 	found, errs := make([]*partitionReader, len(keys)), make([]error, len(keys))
 	var missing []int
 	for i, key := range keys {
-		if r := rs.byKey[key]; r != nil && c.front.core.Topics.Serving(r.loaded.FullName) == r.loaded && r.allows(c, need) {
+		if r := c.byKey[key]; r != nil && c.front.core.Topics.Serving(r.loaded.FullName) == r.loaded && r.allows(c.client, need) {
 			found[i] = r
 		} else {
 			missing = append(missing, i)
@@ -122,23 +114,23 @@ func (c *conn) openReaders(ctx context.Context, keys []partitionKey, need authz.
 	})
 	for _, i := range missing {
 		if found[i] == nil {
-			delete(rs.byKey, keys[i])
+			delete(c.byKey, keys[i])
 		} else {
-			rs.add(keys[i], found[i])
+			c.add(keys[i], found[i])
 		}
 	}
 	return found, errs
 }
 
-func (rs *readers) add(key partitionKey, r *partitionReader) {
-	if rs.reached == nil || len(rs.reached) > maxReaders {
-		rs.reached = map[string]*reached{}
+func (c *fetcher) add(key partitionKey, r *partitionReader) {
+	if c.reached == nil || len(c.reached) > maxReaders {
+		c.reached = map[string]*reached{}
 	}
-	r.reached = rs.reached[r.loaded.FullName]
+	r.reached = c.reached[r.loaded.FullName]
 	if r.reached == nil {
 		r.reached = &reached{topicID: r.id}
 	}
-	rs.byKey[key], rs.reached[r.loaded.FullName] = r, r.reached
+	c.byKey[key], c.reached[r.loaded.FullName] = r, r.reached
 }
 
 // inDeletedTopic reports, once, that a Fetch goes on from an offset that the connection has reached in a deleted topic of the
@@ -209,10 +201,10 @@ func (r *partitionReader) delivered(messages, bytes int64) {
 }
 
 // asFetcher says who the connection is, for the stats of topics.
-func (c *conn) asFetcher() kafkareaders.Client {
+func (c *client) asFetcher() kafkareaders.Client {
 	client := c.groupClient()
 	return kafkareaders.Client{
-		Member: kafkareaders.Member{ClientID: client.ID, Host: client.Host}, Address: c.Remote, Software: cmp.Or(c.software, "Kafka"),
+		Member: kafkareaders.Member{ClientID: client.ID, Host: client.Host}, Address: c.remote, Software: cmp.Or(c.software, "Kafka"),
 		ConnectedSince: c.accepted,
 	}
 }

@@ -37,11 +37,11 @@ func replicasOf(leader int32, factor int16, live []node) []int32 {
 
 // AlterPartitionReassignments changes the number of replicas that a topic is shown with, for all its partitions. The balancer
 // goes on choosing the leaders.
-func handleAlterPartitionReassignments(ctx context.Context, c *conn, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
+func handleAlterPartitionReassignments(ctx context.Context, c *client, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
 	mayChange := req.Version == 0 || req.AllowReplicationFactorChange
 	nameOf := func(t kmsg.AlterPartitionAssignmentsRequestTopic) string { return t.Topic }
 	errs := administer(ctx, req.Topics, nameOf, func(ctx context.Context, i int) error {
-		return c.changeFactor(ctx, &req.Topics[i], mayChange)
+		return changeFactor(ctx, c, &req.Topics[i], mayChange)
 	})
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 	resp.AllowReplicationFactorChange = mayChange
@@ -60,7 +60,7 @@ func handleAlterPartitionReassignments(ctx context.Context, c *conn, req *kmsg.A
 	return resp
 }
 
-func (c *conn) changeFactor(ctx context.Context, t *kmsg.AlterPartitionAssignmentsRequestTopic, mayChange bool) error {
+func changeFactor(ctx context.Context, c *client, t *kmsg.AlterPartitionAssignmentsRequestTopic, mayChange bool) error {
 	info, err := c.describe(ctx, t.Topic, authz.Reassign)
 	if err != nil {
 		return err
@@ -95,14 +95,14 @@ func (c *conn) changeFactor(ctx context.Context, t *kmsg.AlterPartitionAssignmen
 }
 
 // ListPartitionReassignments has nothing to list, since a reassignment copies no messages.
-func handleListPartitionReassignments(ctx context.Context, c *conn, _ *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
+func handleListPartitionReassignments(ctx context.Context, c *client, _ *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
 	resp.ErrorCode, resp.ErrorMessage = adminResult(c.onCluster(ctx, authz.SeeBrokers))
 	return resp
 }
 
 // ElectLeaders is never needed: the first replica that Metadata shows is the leader.
-func handleElectLeaders(ctx context.Context, c *conn, req *kmsg.ElectLeadersRequest) kmsg.Response {
+func handleElectLeaders(ctx context.Context, c *client, req *kmsg.ElectLeadersRequest) kmsg.Response {
 	resp := kmsg.NewPtrElectLeadersResponse()
 	resp.ErrorCode, _ = adminResult(c.onCluster(ctx, authz.ElectLeaders))
 	for _, t := range req.Topics {

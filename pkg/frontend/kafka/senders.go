@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"sync"
 
@@ -23,8 +24,18 @@ type sender struct {
 	validate func(kafkabatch.Record) error // see validatorOf
 }
 
-// produceState is what a connection keeps for Produce. Loop-owned.
-type produceState struct {
+// producer serves the Produce requests of one connection: it opens a sender for each partition (here), has the batches checked
+// (produce_check.go), publishes them, and fills in the answers from their receipts (produce.go). It belongs to the loop.
+type producer struct {
+	ctx      context.Context // ends with the connection
+	client   *client
+	socket   *ingress.Conn
+	owner    serving.Client // the connection, as topics know it
+	pipeline *pipeline
+	quota    *quotaMeter
+	inbox    inbox
+	checks   batchChecks
+
 	byName    map[string]map[int32]*sender
 	byTopicID map[string]map[int32]*sender // those that were opened by the id of their topic
 	byID      map[uint64]*sender
@@ -37,97 +48,99 @@ type produceState struct {
 	number uint64
 	done   int // partitions
 
-	checked []checkedBatch // for each partition of the present request
-	slots   []int          // where each partition of the present request is in its answer
-	meta    entryformat.Metadata
+	slots []int // where each partition of the present request is in its answer
+	meta  entryformat.Metadata
 
 	spareTokens []*sentBatch
 }
 
-func (st *produceState) newToken() *sentBatch {
-	n := len(st.spareTokens)
+// inRequest reports that a publish rate has held back the rest of a request.
+func (pr *producer) inRequest() bool { return pr.answer != nil }
+
+func (pr *producer) newToken() *sentBatch {
+	n := len(pr.spareTokens)
 	if n == 0 {
 		return &sentBatch{}
 	}
-	token := st.spareTokens[n-1]
-	st.spareTokens = st.spareTokens[:n-1]
+	token := pr.spareTokens[n-1]
+	pr.spareTokens = pr.spareTokens[:n-1]
 	return token
 }
 
 // senderOf takes what produceRequest.topicIn has read, and returns nil if the partition has no producer.
-func (st *produceState) senderOf(p *produceRequest, topic []byte, index int32) *sender {
+func (pr *producer) senderOf(p *produceRequest, topic []byte, index int32) *sender {
 	if p.byID() {
-		return st.byTopicID[string(topic)][index]
+		return pr.byTopicID[string(topic)][index]
 	}
-	return st.byName[string(topic)][index]
+	return pr.byName[string(topic)][index]
 }
 
 // placeOf returns the map that has the senders of a topic, and its key there.
-func (st *produceState) placeOf(t topicRef) (map[string]map[int32]*sender, string) {
+func (pr *producer) placeOf(t topicRef) (map[string]map[int32]*sender, string) {
 	if t.byID {
-		return st.byTopicID, string(t.id[:])
+		return pr.byTopicID, string(t.id[:])
 	}
-	return st.byName, t.name
+	return pr.byName, t.name
 }
 
 // openSenders opens producers, and then has the request handled again.
-func (c *conn) openSenders(keys []partitionKey) {
-	st, opened, errs := &c.produce, make([]*sender, len(keys)), make([]error, len(keys))
-	limit := ingress.CheckCount(len(st.byID)+len(keys)-1, c.front.core.Options.Limits.Producers)
-	c.pause()
-	c.aside(func() {
+func (pr *producer) openSenders(keys []partitionKey) {
+	opened, errs := make([]*sender, len(keys)), make([]error, len(keys))
+	limit := ingress.CheckCount(len(pr.byID)+len(keys)-1, pr.client.front.core.Options.Limits.Producers)
+	pr.pipeline.pause()
+	pr.pipeline.aside(func() {
 		if limit != nil {
 			return
 		}
-		c.openPartitions(c.ctx, keys, authz.Produce, func(i int, p openPartition, err error) {
+		pr.client.openPartitions(pr.ctx, keys, authz.Produce, func(i int, p openPartition, err error) {
 			if err == nil {
-				opened[i], err = c.openSender(keys[i], p)
+				opened[i], err = pr.openSender(keys[i], p)
 			}
 			errs[i] = err
 		})
 	}, func() {
-		if st.byID == nil {
-			st.byName, st.byTopicID = map[string]map[int32]*sender{}, map[string]map[int32]*sender{}
-			st.byID, st.failed = map[uint64]*sender{}, map[partitionKey]error{}
+		if pr.byID == nil {
+			pr.byName, pr.byTopicID = map[string]map[int32]*sender{}, map[string]map[int32]*sender{}
+			pr.byID, pr.failed = map[uint64]*sender{}, map[partitionKey]error{}
 		}
 		for i, s := range opened {
 			if s == nil {
-				c.refused(keys[i], cmp.Or(limit, errs[i]))
+				pr.refused(keys[i], cmp.Or(limit, errs[i]))
 			} else {
-				c.addSender(s)
+				pr.addSender(s)
 			}
 		}
 	})
 }
 
-func (c *conn) addSender(s *sender) {
-	byTopic, key := c.produce.placeOf(s.key.topic)
+func (pr *producer) addSender(s *sender) {
+	byTopic, key := pr.placeOf(s.key.topic)
 	if byTopic[key] == nil {
 		byTopic[key] = map[int32]*sender{}
 	}
-	byTopic[key][s.key.index], c.produce.byID[s.id] = s, s
-	if c.IsClosed {
-		c.closeSender(s)
+	byTopic[key][s.key.index], pr.byID[s.id] = s, s
+	if pr.socket.IsClosed {
+		pr.closeSender(s)
 	}
 }
 
-func (c *conn) refused(key partitionKey, err error) {
-	c.produce.failed[key] = err
+func (pr *producer) refused(key partitionKey, err error) {
+	pr.failed[key] = err
 	if !retriable(codeOf(err)) || errors.Is(err, topic.ErrImporting) {
-		c.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", c.clientID, "topic",
-			c.front.describeForLog(key.topic), "reason", err)
+		pr.client.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", pr.client.clientID, "topic",
+			pr.client.front.describeForLog(key.topic), "reason", err)
 	}
 }
 
 // openSender blocks.
-func (c *conn) openSender(key partitionKey, p openPartition) (*sender, error) {
-	s, answered := &sender{key: key, id: c.front.producerIDs.Add(1)}, make(chan error, 1)
-	s.Producer = c.front.core.Topics.OpenProducer(&serving.ProducerRequest{
+func (pr *producer) openSender(key partitionKey, p openPartition) (*sender, error) {
+	s, answered := &sender{key: key, id: pr.client.front.producerIDs.Add(1)}, make(chan error, 1)
+	s.Producer = pr.client.front.core.Topics.OpenProducer(&serving.ProducerRequest{
 		ProducerRequest: topic.ProducerRequest{
-			ID: s.id, Kafka: true, Sink: &c.inbox, Address: c.Remote, ClientVersion: cmp.Or(c.software, "Kafka"),
-			Role: c.login.identity.Role, Metadata: map[string]string{"client.id": c.clientID},
+			ID: s.id, Kafka: true, Sink: &pr.inbox, Address: pr.client.remote, ClientVersion: cmp.Or(pr.client.software, "Kafka"),
+			Role: pr.client.identity.Role, Metadata: map[string]string{"client.id": pr.client.clientID},
 		},
-		Topic: p.loaded.Name, Client: c, Identity: c.login.identity,
+		Topic: p.loaded.Name, Client: pr.owner, Identity: pr.client.identity,
 	}, func(err error) { answered <- err })
 	if err := <-answered; err != nil {
 		return nil, err
@@ -135,52 +148,57 @@ func (c *conn) openSender(key partitionKey, p openPartition) (*sender, error) {
 	return s, nil
 }
 
-func (c *conn) closeSender(s *sender) {
-	st := &c.produce
-	delete(st.byID, s.id)
-	byTopic, key := st.placeOf(s.key.topic)
+func (pr *producer) closeSender(s *sender) {
+	delete(pr.byID, s.id)
+	byTopic, key := pr.placeOf(s.key.topic)
 	delete(byTopic[key], s.key.index)
 	if len(byTopic[key]) == 0 {
 		delete(byTopic, key)
 	}
-	c.CloseSender(&s.Sender, nil)
+	pr.socket.CloseSender(&s.Sender, nil)
+}
+
+func (pr *producer) closeAll() {
+	for _, s := range pr.byID {
+		pr.closeSender(s)
+	}
 }
 
 // closeRevoked closes the producers that the role may not have any more.
-func (c *conn) closeRevoked() {
-	a := c.front.core.Catalog.Authorizer
+func (pr *producer) closeRevoked() {
+	a := pr.client.front.core.Catalog.Authorizer
 	if !a.Authorizes() {
 		return
 	}
 	changes, known := a.GrantChanges()
-	if changes == c.produce.grants || !known {
+	if changes == pr.grants || !known {
 		return
 	}
-	c.produce.grants, c.produce.allowedID = changes, ""
-	for _, s := range c.produce.byID {
-		if !c.may(authz.OnTopic(authz.Produce, s.Loaded.Name, "")) {
-			c.closeSender(s)
+	pr.grants, pr.allowedID = changes, ""
+	for _, s := range pr.byID {
+		if !pr.client.may(authz.OnTopic(authz.Produce, s.Loaded.Name, "")) {
+			pr.closeSender(s)
 		}
 	}
 }
 
 // mayUseTransactionalID stops a producer at once when an ACL is revoked. Whose the producer id is, its coordinator checks.
-func (c *conn) mayUseTransactionalID(id []byte) bool {
-	if len(id) > 0 && string(id) == c.produce.allowedID {
+func (pr *producer) mayUseTransactionalID(id []byte) bool {
+	if len(id) > 0 && string(id) == pr.allowedID {
 		return true
 	}
-	if !c.may(authz.Request{Need: authz.UseTransactionalID, Name: string(id)}) {
+	if !pr.client.may(authz.Request{Need: authz.UseTransactionalID, Name: string(id)}) {
 		return false
 	}
-	c.produce.allowedID = string(id)
+	pr.allowedID = string(id)
 	return true
 }
 
 // inbox is a connection as topics see it. It gathers their receipts, and is posted to the loop once for any number of them.
 type inbox struct {
-	c     *conn
-	taken []topic.Receipt
-	mu    struct {
+	producer *producer
+	taken    []topic.Receipt
+	mu       struct {
 		sync.Mutex
 		receipts []topic.Receipt
 		posted   bool
@@ -195,7 +213,7 @@ func (in *inbox) Receipts(rs []topic.Receipt) {
 	in.mu.posted = true
 	in.mu.Unlock()
 	if post {
-		in.c.IO.Loop().Post(in)
+		in.producer.socket.IO.Loop().Post(in)
 	}
 }
 
@@ -207,18 +225,18 @@ func (in *inbox) Run() {
 	var bytes int64
 	for i := range in.taken {
 		bytes += int64(in.taken[i].Size)
-		in.c.received(&in.taken[i])
+		in.producer.received(&in.taken[i])
 	}
-	in.c.Answered(len(in.taken), bytes)
+	in.producer.socket.Answered(len(in.taken), bytes)
 	clear(in.taken)
-	in.c.writeAnswers()
+	in.producer.pipeline.writeAnswers()
 }
 
 // CloseProducer implements topic.Sink. The next request opens the partition again, or learns that it has moved.
 func (in *inbox) CloseProducer(id uint64) {
-	in.c.Post(func() {
-		if s := in.c.produce.byID[id]; s != nil {
-			in.c.closeSender(s)
+	in.producer.socket.Post(func() {
+		if s := in.producer.byID[id]; s != nil {
+			in.producer.closeSender(s)
 		}
 	})
 }

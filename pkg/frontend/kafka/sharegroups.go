@@ -35,7 +35,7 @@ func (f *Frontend) startShareGroups() {
 func serveShare[R kmsg.Request](
 	least, most int16, handle func(*sharing.Service, context.Context, sharing.Client, R) kmsg.Response,
 ) apiKey {
-	return serve(least, most, func(ctx context.Context, c *conn, req R) kmsg.Response {
+	return serveFetcher(least, most, func(ctx context.Context, c *fetcher, req R) kmsg.Response {
 		return handle(c.front.shares, ctx, shareClient{c}, req)
 	})
 }
@@ -46,10 +46,10 @@ type shareFetched struct {
 	result *sharing.Result
 }
 
-func handleShareFetch(ctx context.Context, c *conn, req *kmsg.ShareFetchRequest) kmsg.Response {
-	req.MaxBytes = c.withinQuota(req.MaxBytes)
+func handleShareFetch(ctx context.Context, c *fetcher, req *kmsg.ShareFetchRequest) kmsg.Response {
+	req.MaxBytes = c.quota.limitFetch(req.MaxBytes)
 	f := &shareFetched{kmsg.NewPtrShareFetchResponse(), c.front.shares.Fetch(ctx, shareClient{c}, req)}
-	f.ThrottleMillis = c.spend(quota.Consumer, f.result.Bytes)
+	f.ThrottleMillis = c.quota.spend(quota.Consumer, f.result.Bytes)
 	return f
 }
 
@@ -91,7 +91,7 @@ func (f *shareFetched) encode(w writer) (_ []byte, pieces []piece) {
 }
 
 // shareClient implements sharing.Client.
-type shareClient struct{ c *conn }
+type shareClient struct{ c *fetcher }
 
 func (s shareClient) Caller() coordinator.Caller                 { return s.c.groupCaller() }
 func (s shareClient) AsMember() group.Client                     { return s.c.groupClient() }

@@ -94,7 +94,7 @@ func (f *Frontend) learnIDs(ctx context.Context, n int, ref func(i int) topicRef
 }
 
 // describeRef is describe for a name or an id. unlearned is the result of learnIDs.
-func (c *conn) describeRef(ctx context.Context, ref topicRef, need authz.Need, unlearned error) (catalog.TopicInfo, error) {
+func (c *client) describeRef(ctx context.Context, ref topicRef, need authz.Need, unlearned error) (catalog.TopicInfo, error) {
 	if !ref.byID {
 		return c.describe(ctx, ref.name, need)
 	}

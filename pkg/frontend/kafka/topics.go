@@ -63,7 +63,7 @@ func partitionName(t catalog.TopicInfo, index int32) (naming.TopicName, error) {
 }
 
 // describe returns a topic to a client that has a permission on it. Others do not learn whether it exists.
-func (c *conn) describe(ctx context.Context, name string, need authz.Need) (catalog.TopicInfo, error) {
+func (c *client) describe(ctx context.Context, name string, need authz.Need) (catalog.TopicInfo, error) {
 	n, err := c.front.topicName(name)
 	if err == nil {
 		err = c.authorize(ctx, authz.OnTopic(need, n, ""))
@@ -89,7 +89,7 @@ type openPartition struct {
 
 // openPartitions opens partitions for a client that has a permission on them, and calls opened for each, many at a time. It
 // blocks.
-func (c *conn) openPartitions(
+func (c *client) openPartitions(
 	ctx context.Context, keys []partitionKey, need authz.Need, opened func(i int, p openPartition, err error),
 ) {
 	unlearned := c.front.learnIDs(ctx, len(keys), func(i int) topicRef { return keys[i].topic })
@@ -109,7 +109,7 @@ func (c *conn) openPartitions(
 	})
 }
 
-func (c *conn) openPartition(ctx context.Context, t catalog.TopicInfo, index int32, need authz.Need) (openPartition, error) {
+func (c *client) openPartition(ctx context.Context, t catalog.TopicInfo, index int32, need authz.Need) (openPartition, error) {
 	name, err := partitionName(t, index)
 	if err != nil {
 		return openPartition{}, err
@@ -118,7 +118,7 @@ func (c *conn) openPartition(ctx context.Context, t catalog.TopicInfo, index int
 		c.Warn(ingress.KindNotAdmitted, "Kafka client has to wait", "reason", errNotAllListen)
 		return openPartition{}, errNotAllListen
 	}
-	loaded, log, err := c.front.core.Topics.OpenLog(ctx, c.login.identity, authz.OnTopic(need, name, ""))
+	loaded, log, err := c.front.core.Topics.OpenLog(ctx, c.identity, authz.OnTopic(need, name, ""))
 	if serving.IsWaitingForUpgrade(err) {
 		c.Warn(ingress.KindNotAdmitted, "Kafka client has to wait", "reason", err)
 	}

@@ -20,7 +20,7 @@ var stateNames = []string{
 }
 
 // DescribeTransactions shows a transactional id to the role that owns it, and to those that an ACL allows.
-func handleDescribeTransactions(ctx context.Context, c *conn, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
+func handleDescribeTransactions(ctx context.Context, c *client, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeoutCause(ctx, txnPatience, errTxnWaits)
 	defer cancel()
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
@@ -36,7 +36,7 @@ func handleDescribeTransactions(ctx context.Context, c *conn, req *kmsg.Describe
 		if err == nil {
 			state.State, state.TimeoutMillis = stateNames[p.Status], int32(p.Timeout.Milliseconds())
 			state.ProducerID, state.ProducerEpoch, state.Topics = p.Producer.ID, p.Producer.Epoch,
-				c.partitionsOf(p.Transaction.Members)
+				partitionsOf(c, p.Transaction.Members)
 		}
 		if opened := p.Transaction.Opened; !opened.IsZero() {
 			state.StartTimestamp = opened.UnixMilli()
@@ -46,7 +46,7 @@ func handleDescribeTransactions(ctx context.Context, c *conn, req *kmsg.Describe
 	return resp
 }
 
-func (c *conn) partitionsOf(members []txnstate.Member) (topics []kmsg.DescribeTransactionsResponseTransactionStateTopic) {
+func partitionsOf(c *client, members []txnstate.Member) (topics []kmsg.DescribeTransactionsResponseTransactionStateTopic) {
 	byTopic := map[string][]int32{}
 	for _, m := range members {
 		name, err := naming.ParseTopicName(m.Topic)
@@ -62,7 +62,7 @@ func (c *conn) partitionsOf(members []txnstate.Member) (topics []kmsg.DescribeTr
 }
 
 // ListTransactions lists the caller's transactional ids on this broker. Clients ask every broker.
-func handleListTransactions(ctx context.Context, c *conn, req *kmsg.ListTransactionsRequest) kmsg.Response {
+func handleListTransactions(ctx context.Context, c *client, req *kmsg.ListTransactionsRequest) kmsg.Response {
 	resp, s := kmsg.NewPtrListTransactionsResponse(), c.front.core.Transactions
 	var states []string
 	for _, state := range req.StateFilters {
@@ -75,7 +75,7 @@ func handleListTransactions(ctx context.Context, c *conn, req *kmsg.ListTransact
 	if s == nil {
 		return resp
 	}
-	all, err := c.visibleProducers(ctx)
+	all, err := visibleProducers(c, ctx)
 	if err != nil {
 		resp.ErrorCode = codeCoordinatorLoading
 	}
@@ -96,8 +96,8 @@ func handleListTransactions(ctx context.Context, c *conn, req *kmsg.ListTransact
 	return resp
 }
 
-func (c *conn) visibleProducers(ctx context.Context) ([]txnstate.ProducerInfo, error) {
-	core, id := c.front.core, c.login.identity
+func visibleProducers(c *client, ctx context.Context) ([]txnstate.ProducerInfo, error) {
+	core, id := c.front.core, c.identity
 	who := core.Transactions.Caller(id)
 	all, err := core.Transactions.Producers(ctx, txnstate.Caller{Superuser: true})
 	return slices.DeleteFunc(all, func(p txnstate.ProducerInfo) bool {
@@ -108,7 +108,7 @@ func (c *conn) visibleProducers(ctx context.Context) ([]txnstate.ProducerInfo, e
 
 // WriteTxnMarkers is how kafka-transactions aborts a transaction in one partition. Here the whole transaction is aborted, by its
 // coordinator, so that it cannot commit without that partition.
-func handleWriteTxnMarkers(ctx context.Context, c *conn, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
+func handleWriteTxnMarkers(ctx context.Context, c *client, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
 	resp, s := kmsg.NewPtrWriteTxnMarkersResponse(), c.front.core.Transactions
 	for _, m := range req.Markers {
 		var code int16

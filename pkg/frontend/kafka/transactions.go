@@ -57,7 +57,7 @@ var txnCodes = []struct {
 }
 
 // txnCode returns the code for a coordinator's error. Older versions of the requests do not know PRODUCER_FENCED.
-func (c *conn) txnCode(err error, knowsFenced bool) int16 {
+func (c *client) txnCode(err error, knowsFenced bool) int16 {
 	switch {
 	case err == nil:
 		return 0
@@ -84,24 +84,24 @@ func (c *conn) txnCode(err error, knowsFenced bool) int16 {
 var errTxnWaits = errors.New("the coordinator has not answered in time")
 
 // txnCaller returns who the client is to the coordinator of a transactional id, if it may ask that at all.
-func (c *conn) txnCaller(ctx context.Context, need authz.Need, transactionalID string) (txnstate.Caller, error) {
+func (c *client) txnCaller(ctx context.Context, need authz.Need, transactionalID string) (txnstate.Caller, error) {
 	s := c.front.core.Transactions
 	if s == nil {
 		return txnstate.Caller{}, errNoTransactions
 	}
-	who, d := s.Caller(c.login.identity), c.decide(ctx, authz.Request{Need: need, Name: transactionalID})
+	who, d := s.Caller(c.identity), c.decide(ctx, authz.Request{Need: need, Name: transactionalID})
 	who.TakesOver = d.Err == nil && d.ACL != nil
 	return who, d.Err
 }
 
 // txnRefusal returns the code that comes before those of a request's topics, or 0.
-func (c *conn) txnRefusal(ctx context.Context, transactionalID string) int16 {
+func (c *client) txnRefusal(ctx context.Context, transactionalID string) int16 {
 	_, err := c.txnCaller(ctx, authz.UseTransactionalID, transactionalID)
 	return c.txnCode(err, true)
 }
 
 // inSession runs a request of a transactional producer.
-func (c *conn) inSession(
+func (c *client) inSession(
 	ctx context.Context, transactionalID string, id int64, epoch int16, do func(context.Context, txnstate.Session) error,
 ) error {
 	who, err := c.txnCaller(ctx, authz.UseTransactionalID, transactionalID)
@@ -119,7 +119,7 @@ func (c *conn) inSession(
 
 // InitProducerId gives an idempotent producer a new id: among 2^63 random ones, none comes twice. A transactional producer gets
 // its id and epoch from its coordinator.
-func handleInitProducerID(ctx context.Context, c *conn, req *kmsg.InitProducerIDRequest) kmsg.Response {
+func handleInitProducerID(ctx context.Context, c *client, req *kmsg.InitProducerIDRequest) kmsg.Response {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	if req.TransactionalID == nil {
 		if isDenial(c.onCluster(ctx, authz.GetProducerID)) { // it is no secret, so the metadata need not answer
@@ -146,11 +146,11 @@ func handleInitProducerID(ctx context.Context, c *conn, req *kmsg.InitProducerID
 }
 
 // AddPartitionsToTxn adds all partitions or none. It needs the permission to produce to them.
-func handleAddPartitionsToTxn(ctx context.Context, c *conn, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
+func handleAddPartitionsToTxn(ctx context.Context, c *client, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	resp.Topics = make([]kmsg.AddPartitionsToTxnResponseTopic, len(req.Topics))
 	byTopic := make([][]txnstate.Member, len(req.Topics))
-	jobs.All(len(req.Topics), func(i int) { byTopic[i], resp.Topics[i] = c.partitionsToAdd(ctx, req.Topics[i]) })
+	jobs.All(len(req.Topics), func(i int) { byTopic[i], resp.Topics[i] = partitionsToAdd(ctx, c, req.Topics[i]) })
 	var members []txnstate.Member
 	var code int16
 	for i, some := range byTopic {
@@ -174,8 +174,8 @@ func handleAddPartitionsToTxn(ctx context.Context, c *conn, req *kmsg.AddPartiti
 	return resp
 }
 
-func (c *conn) partitionsToAdd(
-	ctx context.Context, asked kmsg.AddPartitionsToTxnRequestTopic,
+func partitionsToAdd(
+	ctx context.Context, c *client, asked kmsg.AddPartitionsToTxnRequestTopic,
 ) (members []txnstate.Member, answer kmsg.AddPartitionsToTxnResponseTopic) {
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 	defer cancel()
@@ -200,7 +200,7 @@ func groupParticipant(groupID string) txnstate.Participant {
 }
 
 // AddOffsetsToTxn adds a group. That changes nothing in the group: TxnOffsetCommit checks whose it is.
-func handleAddOffsetsToTxn(ctx context.Context, c *conn, req *kmsg.AddOffsetsToTxnRequest) kmsg.Response {
+func handleAddOffsetsToTxn(ctx context.Context, c *client, req *kmsg.AddOffsetsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
 	if err := c.authorize(ctx, authz.Request{Need: authz.UseGroup, Name: req.Group}); err != nil {
 		resp.ErrorCode = cmp.Or(c.txnRefusal(ctx, req.TransactionalID), c.groupCode(0, err))
@@ -215,7 +215,7 @@ func handleAddOffsetsToTxn(ctx context.Context, c *conn, req *kmsg.AddOffsetsToT
 
 // EndTxn is answered when the decision is stored. From version 5 on it raises the epoch, so that nothing which is delayed can
 // reach the next transaction (KIP-890).
-func handleEndTxn(ctx context.Context, c *conn, req *kmsg.EndTxnRequest) kmsg.Response {
+func handleEndTxn(ctx context.Context, c *client, req *kmsg.EndTxnRequest) kmsg.Response {
 	var next txnstate.Producer
 	err := c.inSession(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch,
 		func(ctx context.Context, from txnstate.Session) (err error) {
@@ -231,7 +231,7 @@ func handleEndTxn(ctx context.Context, c *conn, req *kmsg.EndTxnRequest) kmsg.Re
 }
 
 // TxnOffsetCommit goes to the group's coordinator, which asks the transaction's. From version 5 on it adds the group itself.
-func handleTxnOffsetCommit(ctx context.Context, c *conn, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
+func handleTxnOffsetCommit(ctx context.Context, c *client, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
 	plain := &kmsg.OffsetCommitRequest{
 		Group: req.Group, Generation: req.Generation, MemberID: req.MemberID, InstanceID: req.InstanceID,
 	}
@@ -248,8 +248,8 @@ func handleTxnOffsetCommit(ctx context.Context, c *conn, req *kmsg.TxnOffsetComm
 		plain.Topics = append(plain.Topics, topic)
 	}
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
-	for _, t := range c.commitOffsets(ctx, plain, c.txnRefusal(ctx, req.TransactionalID), func(commit group.Commit) int16 {
-		return c.commitInTransaction(ctx, req, commit)
+	for _, t := range commitOffsets(ctx, c, plain, c.txnRefusal(ctx, req.TransactionalID), func(commit group.Commit) int16 {
+		return commitInTransaction(ctx, c, req, commit)
 	}).Topics {
 		topic := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
@@ -262,9 +262,9 @@ func handleTxnOffsetCommit(ctx context.Context, c *conn, req *kmsg.TxnOffsetComm
 	return resp
 }
 
-func (c *conn) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, commit group.Commit) int16 {
+func commitInTransaction(ctx context.Context, c *client, req *kmsg.TxnOffsetCommitRequest, commit group.Commit) int16 {
 	s := c.front.core.Transactions
-	who := s.Caller(c.login.identity)
+	who := s.Caller(c.identity)
 	q := txn.Question{
 		Producer: txn.Producer{Kafka: true, ID: req.ProducerID, Epoch: req.ProducerEpoch}, Add: req.Version >= 5, Role: who.Role,
 	}

@@ -38,15 +38,15 @@ func FuzzProduce(f *testing.F) {
 		}) {
 			return
 		}
-		var c conn
+		c := producer{pipeline: &pipeline{}}
 		c.prepareAnswer(&p)
-		resp, answer := kmsg.ProduceResponse{Version: p.version}, reader{b: c.produce.answer.buf[8:], flexible: p.topics.flexible}
+		resp, answer := kmsg.ProduceResponse{Version: p.version}, reader{b: c.answer.buf[8:], flexible: p.topics.flexible}
 		answer.skipTags()
 		err, answered := resp.ReadFrom(answer.b), 0
 		for _, topic := range resp.Topics {
 			answered += len(topic.Partitions)
 		}
-		if err != nil || answered != partitions || len(c.produce.slots) != partitions {
+		if err != nil || answered != partitions || len(c.slots) != partitions {
 			t.Errorf("%d partitions, %d answered: %v", partitions, answered, err)
 		}
 	})
