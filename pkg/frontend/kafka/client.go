@@ -7,9 +7,9 @@ import (
 	"geminga/pkg/security/auth"
 )
 
-// client is who is at the other end of a connection. It is all that most handlers get. Its methods answer what depends on who asks:
-// permissions (permissions.go), and the topics (topics.go), groups (groups.go) and transactions (transactions.go) as this client
-// may see and use them.
+// client is who is at the other end of a connection. It is all that most handlers get. Its methods answer what depends on who
+// asks: permissions (permissions.go), and the topics (topics.go), groups (groups.go) and transactions (transactions.go) as this
+// client may see and use them.
 type client struct {
 	front *Frontend
 	peer

@@ -293,7 +293,8 @@ func (c *conn) logInByCertificate() {
 		credentials = auth.Credentials{Method: auth.MethodTLS, Certificate: chain[0]}
 	}
 	c.pipeline.pause()
-	c.pipeline.aside(func() { c.client.refusal = c.login.endLogin(c.login.identify(credentials)) }, func() { c.pipeline.ending = c.client.refusal })
+	logIn := func() { c.client.refusal = c.login.endLogin(c.login.identify(credentials)) }
+	c.pipeline.aside(logIn, func() { c.pipeline.ending = c.client.refusal })
 }
 
 // logsInForSize starts the login of a listener without SASL, and reports true, if the next frame is larger than the limit before

@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"geminga/pkg/security/authz"
 )
 
 const (
@@ -32,20 +30,6 @@ func handleDescribeCluster(ctx context.Context, c *client, req *kmsg.DescribeClu
 	}
 	if len(resp.Brokers) > 0 {
 		resp.ControllerID = resp.Brokers[0].NodeID
-	}
-	return resp
-}
-
-// DescribeQuorum tells the addresses of bookies only to those who administer the cluster.
-func handleDescribeQuorum(ctx context.Context, c *client, req *kmsg.DescribeQuorumRequest) kmsg.Response {
-	if code, message := adminResult(c.onCluster(ctx, authz.SeeBrokers)); code != 0 {
-		return &kmsg.DescribeQuorumResponse{ErrorCode: code, ErrorMessage: message}
-	}
-	resp := c.front.own.Quorum.Describe(req)
-	if !c.may(authz.Request{Need: authz.DescribeCluster}) {
-		for i := range resp.Nodes {
-			resp.Nodes[i].Listeners = nil
-		}
 	}
 	return resp
 }

@@ -18,7 +18,7 @@
 // The requests of groups only translate names and check permissions (groups.go). Package coordinator runs and stores the groups,
 // package group has their rules, and broker/groupoffsets brings their offsets to the topics. Likewise the requests of
 // transactions (transactions.go) only lead to the coordinator that Pulsar's clients use too. Package sharing serves share
-// groups, package fetchsession remembers the partitions that a connection fetches, and package catchup lets them take turns.
+// groups, and package fetchsession remembers the partitions that a connection fetches.
 //
 // # Non-obvious
 //

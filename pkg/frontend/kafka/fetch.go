@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/frontend/kafka/catchup"
 	"geminga/pkg/frontend/kafka/fetchsession"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/offsetlog"
@@ -63,7 +62,7 @@ type fetchedPartition struct {
 	endsInGap          bool          // the last entry was such a one
 	pause              time.Duration // for which the topic's dispatch rate holds back what is there
 	waitsForStore      bool
-	waitsForTurn       bool // see package catchup
+	waitsForTurn       bool // see fetch_turns.go
 }
 
 // Fetch returns whole batches from each partition's offset on, and waits for MinBytes unless a partition has an error or is full.
@@ -113,7 +112,7 @@ func (f *fetched) visit(ctx context.Context, c *fetcher, partitions []*fetchsess
 }
 
 // takeTurns leaves some of the partitions whose consumer is behind to its next fetches.
-func (f *fetched) takeTurns(turns *catchup.Turns) {
+func (f *fetched) takeTurns(turns *catchUpQueue) {
 	turns.Begin(time.Now(), f.backlogs(), int(f.request.MinBytes))
 	for i := range f.partitions {
 		p := &f.partitions[i]
@@ -131,7 +130,7 @@ func (f *fetched) planReads(c *fetcher, now time.Time) {
 	}
 }
 
-func (f *fetched) backlogs() (behind []*catchup.Partition) {
+func (f *fetched) backlogs() (behind []*catchUpTurn) {
 	for i := range f.partitions {
 		if p := &f.partitions[i]; p.continuesBacklog() {
 			behind = append(behind, &p.reader.catchUp)

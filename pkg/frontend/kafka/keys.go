@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/frontend/kafka/accessadmin"
 	"geminga/pkg/frontend/kafka/sharing"
 )
 
@@ -72,13 +71,13 @@ func keyTable() []apiKey {
 		kmsg.AlterPartitionAssignments:  serve(0, 1, handleAlterPartitionReassignments),
 		kmsg.ElectLeaders:               serve(0, 2, handleElectLeaders),
 
-		kmsg.DescribeACLs:                 serveAccess(0, 3, accessadmin.Call.DescribeACLs),
-		kmsg.CreateACLs:                   serveAccess(0, 3, accessadmin.Call.CreateACLs),
-		kmsg.DeleteACLs:                   serveAccess(0, 3, accessadmin.Call.DeleteACLs),
-		kmsg.DescribeUserSCRAMCredentials: serveAccess(0, 0, accessadmin.Call.DescribeUsers),
-		kmsg.AlterUserSCRAMCredentials:    serveAccess(0, 0, accessadmin.Call.AlterUsers),
-		kmsg.DescribeClientQuotas:         serveAccess(0, 1, accessadmin.Call.DescribeQuotas),
-		kmsg.AlterClientQuotas:            serveAccess(0, 1, accessadmin.Call.AlterQuotas),
+		kmsg.DescribeACLs:                 serveAccess(0, 3, accessCall.DescribeACLs),
+		kmsg.CreateACLs:                   serveAccess(0, 3, accessCall.CreateACLs),
+		kmsg.DeleteACLs:                   serveAccess(0, 3, accessCall.DeleteACLs),
+		kmsg.DescribeUserSCRAMCredentials: serveAccess(0, 0, accessCall.DescribeUsers),
+		kmsg.AlterUserSCRAMCredentials:    serveAccess(0, 0, accessCall.AlterUsers),
+		kmsg.DescribeClientQuotas:         serveAccess(0, 1, accessCall.DescribeQuotas),
+		kmsg.AlterClientQuotas:            serveAccess(0, 1, accessCall.AlterQuotas),
 
 		kmsg.FindCoordinator:        serve(0, 5, handleFindCoordinator),
 		kmsg.JoinGroup:              serve(0, 9, handleJoinGroup),

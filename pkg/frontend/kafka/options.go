@@ -7,7 +7,6 @@ import (
 
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/kafka/group"
-	"geminga/pkg/frontend/kafka/quorum"
 	"geminga/pkg/messaging/naming"
 )
 
@@ -17,7 +16,7 @@ type Options struct {
 	Namespace naming.NamespaceName // kafkaTenant, kafkaNamespace: of the topics whose names have none
 	TLSConfig *tls.Config          // of the listeners with TLS
 	Groups    group.Options
-	Quorum    quorum.Source
+	Quorum    QuorumSource
 	// ClusterID returns what Metadata calls the cluster. It may wait to learn that, and is empty if it cannot.
 	ClusterID func(context.Context) string
 	// ReplicationFactor is shown for the topics that were given none.

@@ -4,9 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"geminga/pkg/frontend/kafka/accessadmin"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/authz"
 )
@@ -62,15 +59,4 @@ func (c *client) clusterOperations(ctx context.Context) int32 {
 		return 0
 	}
 	return c.authorizedOperations(ctx, acl.Cluster, authz.Request{})
-}
-
-// serveAccess is serve for the requests about ACLs, users and quotas.
-func serveAccess[R kmsg.Request](least, most int16, handle func(accessadmin.Call, context.Context, R) kmsg.Response) apiKey {
-	return serve(least, most, func(ctx context.Context, c *client, req R) kmsg.Response {
-		ctx, cancel := context.WithTimeout(ctx, adminPatience)
-		defer cancel()
-		records, who := c.front.core.Catalog, c.identity
-		audit := c.front.log.With("role", who.Role, "remote", c.remote)
-		return handle(accessadmin.Call{Store: records.Access, Authorizer: records.Authorizer, Who: who, Audit: audit}, ctx, req)
-	})
 }

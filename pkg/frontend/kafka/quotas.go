@@ -11,8 +11,8 @@ import (
 	"geminga/pkg/security/quota"
 )
 
-// quotaMeter applies the quotas of Kafka's clients to one connection. A client that is over its quota is answered at once, and told
-// how long to wait. If it does not wait, its next Produce or Fetch is held back; see conn.heldByQuota.
+// quotaMeter applies the quotas of Kafka's clients to one connection. A client that is over its quota is answered at once, and
+// told how long to wait. If it does not wait, its next Produce or Fetch is held back; see conn.heldByQuota.
 type quotaMeter struct {
 	client  *client
 	limiter *quota.Limiter

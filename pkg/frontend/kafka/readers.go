@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"geminga/pkg/broker/schemabridge"
-	"geminga/pkg/frontend/kafka/catchup"
 	"geminga/pkg/frontend/kafka/fetchsession"
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/offsetlog"
@@ -22,7 +21,7 @@ type partitionReader struct {
 	openPartition
 	next      offsetlog.Position
 	ahead     *offsetlog.Ahead
-	catchUp   catchup.Partition
+	catchUp   catchUpTurn
 	lastBatch int  // the size of the last batch that it has read
 	atEnd     bool // its last Fetch has left nothing to read
 	reached   *reached
@@ -43,8 +42,8 @@ type reached struct {
 	offset  int64
 }
 
-// fetcher is the consumer's side of a connection: the partitions that it reads, and its fetch session. Its handlers use it, and its
-// loop while no handler runs.
+// fetcher is the consumer's side of a connection: the partitions that it reads, and its fetch session. Its handlers use it, and
+// its loop while no handler runs.
 type fetcher struct {
 	*client
 	quota *quotaMeter
@@ -54,7 +53,7 @@ type fetcher struct {
 	reached map[string]*reached // by the partition's full name
 	grants  int64               // Authorizer.GrantChanges when they were opened
 	turn    int                 // of the fetches
-	catchUp catchup.Turns
+	catchUp catchUpQueue
 	planned []plannedRead
 }
 

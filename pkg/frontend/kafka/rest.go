@@ -7,25 +7,25 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
-	"geminga/pkg/frontend/kafka/operate"
 	"geminga/pkg/messaging/naming"
 )
 
-// ForREST returns what the admin REST calls, after Attach. It is nil for a nil front end.
+// ForREST returns what the admin REST calls, after Attach. It is nil for a nil front end. It leads to the same coordinator and
+// the same configs as the requests of Kafka's own tools do.
 func (f *Frontend) ForREST() *kafkaadmin.Service {
 	if f == nil {
 		return nil
 	}
 	records := f.core.Catalog
 	return &kafkaadmin.Service{
-		Groups: &operate.Groups{
+		Groups: &restGroups{
 			Coordinator: f.groups, Shares: f.shares, Authorizer: records.Authorizer, TopicName: f.topicName,
 			Topic: func(ctx context.Context, name naming.TopicName) (group.Topic, error) {
 				t, err := records.Describe(ctx, name)
 				return asGroupTopic(t), err
 			},
 		},
-		Topics: &operate.Topics{Catalog: records, Limits: f.configLimits(), CheckNewName: checkNewName,
+		Topics: &restTopics{Catalog: records, Limits: f.configLimits(), CheckNewName: checkNewName,
 			ConfigsOf: f.configsOf},
 		Shares: f.shares,
 		Locate: func(ctx context.Context, groupID string) (ownership.Location, error) {

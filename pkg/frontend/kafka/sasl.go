@@ -49,7 +49,8 @@ func (l *login) endLogin(id auth.Identity, err error) error {
 		err = l.accept(id.From(l.client.remote))
 	}
 	if err != nil {
-		l.client.Warn(ingress.KindAuthentication, "Kafka connection closed: authentication failed", "client", l.client.clientID, "error", err)
+		l.client.Warn(ingress.KindAuthentication, "Kafka connection closed: authentication failed",
+			"client", l.client.clientID, "error", err)
 	}
 	return err
 }

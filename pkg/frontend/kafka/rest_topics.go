@@ -1,4 +1,4 @@
-package operate
+package kafka
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ import (
 	"geminga/pkg/messaging/policy"
 )
 
-// Topics implements kafkaadmin.Topics.
-type Topics struct {
+// restTopics implements kafkaadmin.Topics.
+type restTopics struct {
 	Catalog *catalog.Catalog
 	topicconfig.Limits
 	// CheckNewName applies Kafka's rules for names.
@@ -27,7 +27,7 @@ type Topics struct {
 }
 
 // Create implements kafkaadmin.Topics.
-func (t *Topics) Create(ctx context.Context, name naming.TopicName, partitions int, wanted map[string]string) (int, error) {
+func (t *restTopics) Create(ctx context.Context, name naming.TopicName, partitions int, wanted map[string]string) (int, error) {
 	partitions = cmp.Or(partitions, t.Catalog.Rules().DefaultPartitions)
 	if partitions < 1 || partitions > policy.MaxPartitions {
 		return 0, fmt.Errorf("%w: the number of partitions must be from 1 to %d", kafkaadmin.ErrInvalid, policy.MaxPartitions)
@@ -45,7 +45,7 @@ func (t *Topics) Create(ctx context.Context, name naming.TopicName, partitions i
 	return partitions, t.Catalog.CreatePartitionsWith(ctx, name, partitions, topicconfig.New(configs, t.MaxMessageSize).Own)
 }
 
-func (t *Topics) change(configs topicconfig.Configs, changes map[string]*string) error {
+func (t *restTopics) change(configs topicconfig.Configs, changes map[string]*string) error {
 	before := maps.Clone(configs)
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
 		op := kmsg.IncrementalAlterConfigOpSet
@@ -67,7 +67,7 @@ type invalidConfig struct{ error }
 
 func (invalidConfig) Is(target error) bool { return target == kafkaadmin.ErrInvalid }
 
-func (t *Topics) existing(ctx context.Context, name naming.TopicName) (topicconfig.Topic, error) {
+func (t *restTopics) existing(ctx context.Context, name naming.TopicName) (topicconfig.Topic, error) {
 	if _, err := t.Catalog.Describe(ctx, name); err != nil {
 		return topicconfig.Topic{}, err
 	}
@@ -75,7 +75,7 @@ func (t *Topics) existing(ctx context.Context, name naming.TopicName) (topicconf
 }
 
 // Configs implements kafkaadmin.Topics.
-func (t *Topics) Configs(ctx context.Context, name naming.TopicName) (kafkaadmin.TopicConfigs, error) {
+func (t *restTopics) Configs(ctx context.Context, name naming.TopicName) (kafkaadmin.TopicConfigs, error) {
 	topic, err := t.existing(ctx, name)
 	if err != nil {
 		return kafkaadmin.TopicConfigs{}, err
@@ -89,7 +89,7 @@ func (t *Topics) Configs(ctx context.Context, name naming.TopicName) (kafkaadmin
 }
 
 // ChangeConfigs implements kafkaadmin.Topics.
-func (t *Topics) ChangeConfigs(ctx context.Context, name naming.TopicName, changes map[string]*string) error {
+func (t *restTopics) ChangeConfigs(ctx context.Context, name naming.TopicName, changes map[string]*string) error {
 	topic, err := t.existing(ctx, name)
 	if err != nil {
 		return err

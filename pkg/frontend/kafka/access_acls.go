@@ -1,4 +1,4 @@
-package accessadmin
+package kafka
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 // maxOpenFilters bounds the filters of a request that have to look at every binding.
 const maxOpenFilters = 1000
 
-func (c Call) authorizeForACLs(ctx context.Context, need authz.Need) error {
+func (c accessCall) authorizeForACLs(ctx context.Context, need authz.Need) error {
 	if !c.Authorizer.Authorizes() {
 		return errNoAuthorization
 	}
@@ -31,7 +31,7 @@ func patternIn(version int16, t kmsg.ACLResourcePatternType) acl.PatternType {
 }
 
 // DescribeACLs lists the bindings of a filter by their resources.
-func (c Call) DescribeACLs(ctx context.Context, req *kmsg.DescribeACLsRequest) kmsg.Response {
+func (c accessCall) DescribeACLs(ctx context.Context, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	filter := acl.Filter{
 		ResourceType: acl.ResourceType(req.ResourceType), PatternType: patternIn(req.Version, req.ResourcePatternType),
 		Name: req.ResourceName, Principal: req.Principal, Host: req.Host,
@@ -43,7 +43,7 @@ func (c Call) DescribeACLs(ctx context.Context, req *kmsg.DescribeACLsRequest) k
 		found, err = c.Store.ACLs(ctx, filter.Matches)
 	}
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	resp.ErrorCode, resp.ErrorMessage = result(err)
+	resp.ErrorCode, resp.ErrorMessage = accessResult(err)
 	for i, b := range found {
 		if i == 0 || b.Pattern != found[i-1].Pattern {
 			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
@@ -61,7 +61,7 @@ func (c Call) DescribeACLs(ctx context.Context, req *kmsg.DescribeACLsRequest) k
 }
 
 // CreateACLs stores the bindings that are valid.
-func (c Call) CreateACLs(ctx context.Context, req *kmsg.CreateACLsRequest) kmsg.Response {
+func (c accessCall) CreateACLs(ctx context.Context, req *kmsg.CreateACLsRequest) kmsg.Response {
 	err := c.authorizeForACLs(ctx, authz.AlterCluster)
 	faults := make([]error, len(req.Creations))
 	var valid []acl.Binding
@@ -85,12 +85,12 @@ func (c Call) CreateACLs(ctx context.Context, req *kmsg.CreateACLsRequest) kmsg.
 	resp := kmsg.NewPtrCreateACLsResponse()
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(faults))
 	for i, fault := range faults {
-		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = result(cmp.Or(fault, err))
+		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = accessResult(cmp.Or(fault, err))
 	}
 	return resp
 }
 
-func (c Call) auditACLs(request string, bindings []acl.Binding, err error) {
+func (c accessCall) auditACLs(request string, bindings []acl.Binding, err error) {
 	if err != nil {
 		return
 	}
@@ -100,24 +100,24 @@ func (c Call) auditACLs(request string, bindings []acl.Binding, err error) {
 }
 
 // DeleteACLs names each deleted binding under one of the filters that match it.
-func (c Call) DeleteACLs(ctx context.Context, req *kmsg.DeleteACLsRequest) kmsg.Response {
+func (c accessCall) DeleteACLs(ctx context.Context, req *kmsg.DeleteACLsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteACLsResponse()
 	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(req.Filters))
-	filters, invalid := filtersIn(req)
+	aclFilters, invalid := filtersIn(req)
 	err := cmp.Or(c.authorizeForACLs(ctx, authz.AlterCluster), invalid)
 	var deleted []acl.Binding
 	if err == nil {
-		deleted, err = c.deleteMatching(ctx, filters)
+		deleted, err = c.deleteMatching(ctx, aclFilters)
 	}
 	if err != nil {
-		code, message := result(err)
+		code, message := accessResult(err)
 		for i := range resp.Results {
 			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = code, message
 		}
 		return resp
 	}
 	for _, b := range deleted {
-		r := &resp.Results[filters.indexFor(b)]
+		r := &resp.Results[aclFilters.indexFor(b)]
 		r.MatchingACLs = append(r.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
 			ResourceType: kmsg.ACLResourceType(b.ResourceType), ResourceName: b.Name,
 			ResourcePatternType: kmsg.ACLResourcePatternType(b.PatternType), Principal: b.Principal, Host: b.Host,
@@ -127,7 +127,7 @@ func (c Call) DeleteACLs(ctx context.Context, req *kmsg.DeleteACLsRequest) kmsg.
 	return resp
 }
 
-func (c Call) deleteMatching(ctx context.Context, f *filters) (found []acl.Binding, err error) {
+func (c accessCall) deleteMatching(ctx context.Context, f *aclFilters) (found []acl.Binding, err error) {
 	if len(f.open) > 0 {
 		found, err = c.Store.ACLs(ctx, func(b acl.Binding) bool { return f.indexFor(b) >= 0 })
 		if err != nil {
@@ -142,8 +142,8 @@ func (c Call) deleteMatching(ctx context.Context, f *filters) (found []acl.Bindi
 	return found, err
 }
 
-// filters are those of a request, with their indexes. Tools delete thousands of bindings by exact filters, which need no search.
-type filters struct {
+// aclFilters are those of a request, with their indexes. Tools delete thousands of bindings by exact filters, which need no search.
+type aclFilters struct {
 	exact map[acl.Binding]int
 	open  []openFilter
 }
@@ -153,8 +153,8 @@ type openFilter struct {
 	index int
 }
 
-func filtersIn(req *kmsg.DeleteACLsRequest) (*filters, error) {
-	f := &filters{exact: map[acl.Binding]int{}}
+func filtersIn(req *kmsg.DeleteACLsRequest) (*aclFilters, error) {
+	f := &aclFilters{exact: map[acl.Binding]int{}}
 	for i, r := range req.Filters {
 		filter := acl.Filter{
 			ResourceType: acl.ResourceType(r.ResourceType), PatternType: patternIn(req.Version, r.ResourcePatternType),
@@ -177,7 +177,7 @@ func filtersIn(req *kmsg.DeleteACLsRequest) (*filters, error) {
 }
 
 // indexFor returns -1 if no filter matches.
-func (f *filters) indexFor(b acl.Binding) int {
+func (f *aclFilters) indexFor(b acl.Binding) int {
 	if i, found := f.exact[b]; found {
 		return i
 	}

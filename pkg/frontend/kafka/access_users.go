@@ -1,4 +1,4 @@
-package accessadmin
+package kafka
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ import (
 )
 
 // DescribeUsers shows the mechanisms and iterations of the named users, or of all.
-func (c Call) DescribeUsers(ctx context.Context, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
+func (c accessCall) DescribeUsers(ctx context.Context, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	var users []access.User
 	err := c.authorize(ctx, authz.DescribeCluster)
@@ -22,7 +22,7 @@ func (c Call) DescribeUsers(ctx context.Context, req *kmsg.DescribeUserSCRAMCred
 		users, err = c.Store.Users(ctx)
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = result(err)
+		resp.ErrorCode, resp.ErrorMessage = accessResult(err)
 		return resp
 	}
 	missing := map[string]bool{}
@@ -42,7 +42,7 @@ func (c Call) DescribeUsers(ctx context.Context, req *kmsg.DescribeUserSCRAMCred
 		}
 		resp.Results = append(resp.Results, r)
 	}
-	code, message := result(access.ErrNoCredential)
+	code, message := accessResult(access.ErrNoCredential)
 	for _, name := range slices.Sorted(maps.Keys(missing)) {
 		resp.Results = append(resp.Results, kmsg.DescribeUserSCRAMCredentialsResponseResult{
 			User: name, ErrorCode: code, ErrorMessage: message,
@@ -78,7 +78,7 @@ func (all userChanges) add(name string, number int8) (*userChange, scram.Mechani
 }
 
 // AlterUsers makes all changes of each user, or none.
-func (c Call) AlterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
+func (c accessCall) AlterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
 	changes := userChanges{}
 	for _, d := range req.Deletions {
 		u, mechanism := changes.add(d.Name, d.Mechanism)
@@ -97,7 +97,7 @@ func (c Call) AlterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredential
 		if err == nil {
 			err = c.changeUser(ctx, changes[name].UserChange)
 		}
-		code, message := result(err)
+		code, message := accessResult(err)
 		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{
 			User: name, ErrorCode: code, ErrorMessage: message,
 		})
@@ -105,7 +105,7 @@ func (c Call) AlterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredential
 	return resp
 }
 
-func (c Call) changeUser(ctx context.Context, change access.UserChange) error {
+func (c accessCall) changeUser(ctx context.Context, change access.UserChange) error {
 	if err := c.Authorizer.AuthorizeUserChange(ctx, c.Who, change.Name); err != nil {
 		return err
 	}

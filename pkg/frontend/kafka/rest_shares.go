@@ -1,4 +1,4 @@
-package operate
+package kafka
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ import (
 
 // The start offsets of a share group take the place of committed ones.
 
-func (g *Groups) addShareOffsets(ctx context.Context, id auth.Identity, d *group.Description, to *kafkaadmin.Group) error {
+func (g *restGroups) addShareOffsets(ctx context.Context, id auth.Identity, d *group.Description, to *kafkaadmin.Group) error {
 	topics, err := g.Shares.TopicsOf(ctx, d.Shared)
 	if err != nil {
 		return err
@@ -34,9 +34,9 @@ func (g *Groups) addShareOffsets(ctx context.Context, id auth.Identity, d *group
 	return nil
 }
 
-func (g *Groups) moveShare(ctx context.Context, id auth.Identity, groupID string, positions []*sharing.Position) error {
+func (g *restGroups) moveShare(ctx context.Context, id auth.Identity, groupID string, positions []*sharing.Position) error {
 	code, err := g.Shares.Move(ctx, g.caller(id), groupID, positions)
-	err = cmp.Or(err, refusal(groupID, code))
+	err = cmp.Or(err, groupRefusal(groupID, code))
 	for _, p := range positions {
 		if err == nil && p.Err != nil {
 			err = fmt.Errorf("partition %d of %s was not moved, and others may have been: %w", p.Partition, p.Topic.Name, p.Err)
@@ -45,7 +45,7 @@ func (g *Groups) moveShare(ctx context.Context, id auth.Identity, groupID string
 	return err
 }
 
-func (g *Groups) deleteShareOffsets(ctx context.Context, id auth.Identity, d *group.Description, topics []string) error {
+func (g *restGroups) deleteShareOffsets(ctx context.Context, id auth.Identity, d *group.Description, topics []string) error {
 	for _, topic := range topics {
 		if _, err := g.consumable(ctx, id, topic, d.ID); err != nil {
 			return err
@@ -58,5 +58,5 @@ func (g *Groups) deleteShareOffsets(ctx context.Context, id auth.Identity, d *gr
 	for _, failed := range results {
 		err = cmp.Or(err, failed)
 	}
-	return cmp.Or(err, refusal(d.ID, code))
+	return cmp.Or(err, groupRefusal(d.ID, code))
 }

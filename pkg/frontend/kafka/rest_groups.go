@@ -1,4 +1,4 @@
-package operate
+package kafka
 
 import (
 	"context"
@@ -19,8 +19,8 @@ import (
 	"geminga/pkg/security/authz"
 )
 
-// Groups implements kafkaadmin.Groups.
-type Groups struct {
+// restGroups implements kafkaadmin.Groups.
+type restGroups struct {
 	Coordinator *coordinator.Coordinator
 	Shares      *sharing.Service
 	Authorizer  *catalog.Authorizer
@@ -30,22 +30,22 @@ type Groups struct {
 	Topic func(context.Context, naming.TopicName) (group.Topic, error)
 }
 
-func (g *Groups) caller(id auth.Identity) coordinator.Caller {
+func (g *restGroups) caller(id auth.Identity) coordinator.Caller {
 	return coordinator.Caller{Identity: id, Authorizer: g.Authorizer}
 }
 
 // Check implements kafkaadmin.Groups.
-func (g *Groups) Check(ctx context.Context, id auth.Identity, need authz.Need, groupID string) error {
+func (g *restGroups) Check(ctx context.Context, id auth.Identity, need authz.Need, groupID string) error {
 	return g.Coordinator.Check(ctx, g.caller(id), need, groupID)
 }
 
 // shows reports whether a caller may see a group's offsets in a topic.
-func (g *Groups) shows(id auth.Identity, topic, groupID string) bool {
+func (g *restGroups) shows(id auth.Identity, topic, groupID string) bool {
 	name, err := g.TopicName(topic)
 	return err == nil && g.Authorizer.AuthorizeByWatch(id, authz.InGroup(authz.DescribeOffsets, name, groupID)) == nil
 }
 
-func (g *Groups) consumable(ctx context.Context, id auth.Identity, topic, groupID string) (naming.TopicName, error) {
+func (g *restGroups) consumable(ctx context.Context, id auth.Identity, topic, groupID string) (naming.TopicName, error) {
 	name, err := g.TopicName(topic)
 	if err != nil {
 		return name, err
@@ -54,7 +54,7 @@ func (g *Groups) consumable(ctx context.Context, id auth.Identity, topic, groupI
 }
 
 // List implements kafkaadmin.Groups.
-func (g *Groups) List(ctx context.Context, id auth.Identity) (all []kafkaadmin.Summary, _ error) {
+func (g *restGroups) List(ctx context.Context, id auth.Identity) (all []kafkaadmin.Summary, _ error) {
 	who := g.caller(id)
 	listed, err := g.Coordinator.List(ctx, who)
 	if err != nil {
@@ -66,33 +66,33 @@ func (g *Groups) List(ctx context.Context, id auth.Identity) (all []kafkaadmin.S
 		case err != nil:
 			return nil, err
 		default:
-			all = append(all, summaryOf(&d))
+			all = append(all, groupSummary(&d))
 		}
 	}
 	return all, nil
 }
 
-func summaryOf(d *group.Description) kafkaadmin.Summary {
+func groupSummary(d *group.Description) kafkaadmin.Summary {
 	return kafkaadmin.Summary{
 		ID: d.ID, State: d.State, Type: d.Type, ProtocolType: d.ProtocolType, MemberCount: len(d.Members), Owners: d.Owners,
 	}
 }
 
 // Describe implements kafkaadmin.Groups.
-func (g *Groups) Describe(ctx context.Context, id auth.Identity, groupID string) (shown kafkaadmin.Group, _ error) {
+func (g *restGroups) Describe(ctx context.Context, id auth.Identity, groupID string) (shown kafkaadmin.Group, _ error) {
 	who := g.caller(id)
 	d, err := g.Coordinator.Describe(ctx, who, groupID)
 	if err != nil {
 		return shown, err
 	}
 	if d.State == group.StateDead {
-		return shown, refusal(groupID, group.GroupIDNotFound)
+		return shown, groupRefusal(groupID, group.GroupIDNotFound)
 	}
 	offsets, _, err := g.Coordinator.Offsets(ctx, who, fromOutside(groupID))
 	if err != nil {
 		return shown, err
 	}
-	shown = kafkaadmin.Group{Summary: summaryOf(&d), Assignor: d.Protocol, Members: []kafkaadmin.Member{},
+	shown = kafkaadmin.Group{Summary: groupSummary(&d), Assignor: d.Protocol, Members: []kafkaadmin.Member{},
 		Offsets: kafkaadmin.Offsets{}}
 	for _, o := range offsets.Committed {
 		if o.Offset >= 0 && g.shows(id, o.Topic, groupID) { // clients commit -1 for none
@@ -115,7 +115,7 @@ func (g *Groups) Describe(ctx context.Context, id auth.Identity, groupID string)
 func fromOutside(groupID string) group.Member { return group.Member{Group: groupID, Generation: -1} }
 
 // partitionsOf returns none for the assignments of other applications than consumers, which only those can read.
-func (g *Groups) partitionsOf(m *group.MemberDescription, protocolType string) map[string][]int {
+func (g *restGroups) partitionsOf(m *group.MemberDescription, protocolType string) map[string][]int {
 	byTopic, names := map[string][]int{}, map[group.TopicID]string{}
 	for _, t := range m.Topics {
 		names[t.ID] = t.Name
@@ -142,7 +142,7 @@ func (g *Groups) partitionsOf(m *group.MemberDescription, protocolType string) m
 }
 
 // Commit implements kafkaadmin.Groups.
-func (g *Groups) Commit(ctx context.Context, id auth.Identity, groupID string, offsets kafkaadmin.Offsets) error {
+func (g *restGroups) Commit(ctx context.Context, id auth.Identity, groupID string, offsets kafkaadmin.Offsets) error {
 	commit := group.Commit{Member: fromOutside(groupID)}
 	var positions []*sharing.Position
 	for topic, byPartition := range offsets {
@@ -172,11 +172,11 @@ func (g *Groups) Commit(ctx context.Context, id auth.Identity, groupID string, o
 	if code == group.GroupIDNotFound { // only a share group refuses a commit so
 		return g.moveShare(ctx, id, groupID, positions)
 	}
-	return refusal(groupID, code)
+	return groupRefusal(groupID, code)
 }
 
 // Delete implements kafkaadmin.Groups.
-func (g *Groups) Delete(ctx context.Context, id auth.Identity, groupID string, topics []string) error {
+func (g *restGroups) Delete(ctx context.Context, id auth.Identity, groupID string, topics []string) error {
 	if len(topics) > 0 {
 		return g.deleteOffsets(ctx, id, groupID, topics)
 	}
@@ -184,10 +184,10 @@ func (g *Groups) Delete(ctx context.Context, id auth.Identity, groupID string, t
 	if err != nil {
 		return err
 	}
-	return refusal(groupID, code)
+	return groupRefusal(groupID, code)
 }
 
-func (g *Groups) deleteOffsets(ctx context.Context, id auth.Identity, groupID string, topics []string) error {
+func (g *restGroups) deleteOffsets(ctx context.Context, id auth.Identity, groupID string, topics []string) error {
 	who := g.caller(id)
 	if d, err := g.Coordinator.Describe(ctx, who, groupID); err == nil && d.Type == group.TypeShare {
 		return g.deleteShareOffsets(ctx, id, &d, topics)
@@ -218,11 +218,11 @@ func (g *Groups) deleteOffsets(ctx context.Context, id auth.Identity, groupID st
 		return fmt.Errorf("%w: the offsets in %s stay, because members of %.200q subscribe there",
 			kafkaadmin.ErrGroupInUse, strings.Join(subscribed, ", "), groupID)
 	}
-	return refusal(groupID, code)
+	return groupRefusal(groupID, code)
 }
 
-// refusal puts a code into words. It returns nil for OK.
-func refusal(groupID string, code group.Code) error {
+// groupRefusal puts a code into words. It returns nil for OK.
+func groupRefusal(groupID string, code group.Code) error {
 	switch code {
 	case group.OK:
 		return nil

@@ -1,10 +1,12 @@
-package accessadmin
+package kafka
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/access"
 	"geminga/pkg/broker/catalog"
@@ -15,8 +17,9 @@ import (
 	"geminga/pkg/security/scram"
 )
 
-// Call is what a request is served with. Its methods block.
-type Call struct {
+// accessCall serves one request about ACLs, SCRAM credentials or quotas. It translates the request for package access, so any
+// broker can answer. As in Kafka, each item of a request succeeds or fails by itself. Its methods block.
+type accessCall struct {
 	Store      *access.Store
 	Authorizer *catalog.Authorizer
 	Who        auth.Identity
@@ -30,7 +33,7 @@ var (
 	errDuplicate       = errors.New("the request names the same credential twice")
 )
 
-var codeTable = []struct {
+var accessCodes = []struct {
 	err  error
 	code int16
 }{
@@ -49,12 +52,12 @@ var codeTable = []struct {
 // codeTimedOut is for the errors of the metadata, after which clients may try again.
 const codeTimedOut = 7
 
-func result(err error) (code int16, message *string) {
+func accessResult(err error) (code int16, message *string) {
 	if err == nil {
 		return 0, nil
 	}
 	message = new(fmt.Sprintf("%.1000s", err))
-	for _, c := range codeTable {
+	for _, c := range accessCodes {
 		if errors.Is(err, c.err) {
 			return c.code, message
 		}
@@ -62,6 +65,17 @@ func result(err error) (code int16, message *string) {
 	return codeTimedOut, message
 }
 
-func (c Call) authorize(ctx context.Context, need authz.Need) error {
+func (c accessCall) authorize(ctx context.Context, need authz.Need) error {
 	return c.Authorizer.Authorize(ctx, c.Who, authz.Request{Need: need})
+}
+
+// serveAccess is serve for the requests about ACLs, users and quotas.
+func serveAccess[R kmsg.Request](least, most int16, handle func(accessCall, context.Context, R) kmsg.Response) apiKey {
+	return serve(least, most, func(ctx context.Context, c *client, req R) kmsg.Response {
+		ctx, cancel := context.WithTimeout(ctx, adminPatience)
+		defer cancel()
+		records, who := c.front.core.Catalog, c.identity
+		audit := c.front.log.With("role", who.Role, "remote", c.remote)
+		return handle(accessCall{Store: records.Access, Authorizer: records.Authorizer, Who: who, Audit: audit}, ctx, req)
+	})
 }

@@ -1,4 +1,4 @@
-package catchup
+package kafka
 
 import (
 	"cmp"
@@ -6,6 +6,12 @@ import (
 	"slices"
 	"time"
 )
+
+// This file keeps the answers short for a consumer that is behind in several partitions. Reading and sending a megabyte of
+// each at once keeps a broker busy for ten milliseconds, and every step of a new message then waits that long.
+//
+// So those partitions take turns, and the one that has waited longest comes first. The others of the same consumer are never held
+// back. A distant consumer gets long answers, because each answer costs it a round trip.
 
 const (
 	shortAnswer = 2 << 20
@@ -16,8 +22,8 @@ const (
 	slowFetch               = 20 * time.Millisecond
 )
 
-// Partition is a partition's place in the queue. The zero value is one whose consumer is not behind.
-type Partition struct {
+// catchUpTurn is a partition's place in the queue. The zero value is one whose consumer is not behind.
+type catchUpTurn struct {
 	ticket uint64 // the lowest comes first
 	bytes  int    // that its last Fetch has read
 	waits  bool
@@ -25,16 +31,16 @@ type Partition struct {
 }
 
 // IsBehind reports that the last Fetch which read the partition has left records there.
-func (p *Partition) IsBehind() bool { return p.bytes > 0 }
+func (p *catchUpTurn) IsBehind() bool { return p.bytes > 0 }
 
 // Waits reports that the running Fetch leaves the partition to a later one.
-func (p *Partition) Waits() bool { return p.waits }
+func (p *catchUpTurn) Waits() bool { return p.waits }
 
 // IsNext reports that the partition's turn is so near that it should be read ahead.
-func (p *Partition) IsNext() bool { return p.isNext }
+func (p *catchUpTurn) IsNext() bool { return p.isNext }
 
-// Turns is the state of one connection, whose fetches run one after another.
-type Turns struct {
+// catchUpQueue is the state of one connection, whose fetches run one after another.
+type catchUpQueue struct {
 	fetches, tickets uint64
 	began, answered  time.Time
 	// roundTrip is the shortest time from an answer to the next Fetch. Unlike TCP's, it reaches through proxies.
@@ -43,7 +49,7 @@ type Turns struct {
 }
 
 // Begin decides which of a Fetch's partitions wait. It takes those that are behind, and the bytes that the client waits for.
-func (t *Turns) Begin(now time.Time, behind []*Partition, minBytes int) {
+func (t *catchUpQueue) Begin(now time.Time, behind []*catchUpTurn, minBytes int) {
 	t.fetches++
 	if since := now.Sub(t.answered); t.fetches <= 2 || since < t.roundTrip {
 		t.roundTrip = min(since, time.Second)
@@ -65,17 +71,17 @@ func (t *Turns) Begin(now time.Time, behind []*Partition, minBytes int) {
 	}
 }
 
-func byTicket(a, b *Partition) int { return cmp.Compare(a.ticket, b.ticket) }
+func byTicket(a, b *catchUpTurn) int { return cmp.Compare(a.ticket, b.ticket) }
 
-func (t *Turns) enqueue(p *Partition) {
+func (t *catchUpQueue) enqueue(p *catchUpTurn) {
 	t.tickets++
 	p.ticket = t.tickets
 }
 
 // Served notes what a Fetch has read of a partition that did not wait.
-func (t *Turns) Served(p *Partition, bytes int, isBehind bool) {
+func (t *catchUpQueue) Served(p *catchUpTurn, bytes int, isBehind bool) {
 	if !isBehind {
-		*p = Partition{}
+		*p = catchUpTurn{}
 		return
 	}
 	if !p.IsBehind() {
@@ -85,7 +91,7 @@ func (t *Turns) Served(p *Partition, bytes int, isBehind bool) {
 }
 
 // End notes when the Fetch is answered, and decides which of the partitions that are still behind come next.
-func (t *Turns) End(now time.Time, behind []*Partition) {
+func (t *catchUpQueue) End(now time.Time, behind []*catchUpTurn) {
 	t.answered = now
 	left := min(answersAhead*t.room, longAhead)
 	if now.Sub(t.began) >= slowFetch {

@@ -1,4 +1,4 @@
-package accessadmin
+package kafka
 
 import (
 	"cmp"
@@ -21,8 +21,8 @@ const (
 	typeIP       = "ip" // has no quotas here
 )
 
-// partsOf returns the names by their types. As on the wire, the default is nil.
-func partsOf(e quota.Entity) map[string]*string {
+// entityParts returns the names by their types. As on the wire, the default is nil.
+func entityParts(e quota.Entity) map[string]*string {
 	parts := map[string]*string{}
 	for t, name := range map[string]string{typeUser: e.User, typeClientID: e.ClientID} {
 		if name == quota.Default {
@@ -35,18 +35,18 @@ func partsOf(e quota.Entity) map[string]*string {
 }
 
 // DescribeQuotas lists the entities that match all components of the request.
-func (c Call) DescribeQuotas(ctx context.Context, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
+func (c accessCall) DescribeQuotas(ctx context.Context, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 	var all []quota.Quota
 	err := cmp.Or(c.authorize(ctx, authz.DescribeClusterConfigs), checkComponents(req.Components))
 	if err == nil {
 		all, err = c.Store.Quotas(ctx)
 	}
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
-	resp.ErrorCode, resp.ErrorMessage = result(err)
+	resp.ErrorCode, resp.ErrorMessage = accessResult(err)
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // Java's client cannot read null
 	for _, q := range all {
-		parts := partsOf(q.Entity)
-		if !matches(req, parts) {
+		parts := entityParts(q.Entity)
+		if !matchesQuotaFilter(req, parts) {
 			continue
 		}
 		var entry kmsg.DescribeClientQuotasResponseEntry
@@ -76,7 +76,7 @@ func checkComponents(components []kmsg.DescribeClientQuotasRequestComponent) err
 	return nil
 }
 
-func matches(req *kmsg.DescribeClientQuotasRequest, parts map[string]*string) bool {
+func matchesQuotaFilter(req *kmsg.DescribeClientQuotasRequest, parts map[string]*string) bool {
 	for _, c := range req.Components {
 		switch name, has := parts[c.EntityType]; {
 		case !has, c.MatchType == kmsg.QuotasMatchTypeDefault && name != nil,
@@ -88,17 +88,17 @@ func matches(req *kmsg.DescribeClientQuotasRequest, parts map[string]*string) bo
 }
 
 // AlterQuotas makes all changes of each entity, or none.
-func (c Call) AlterQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequest) kmsg.Response {
+func (c accessCall) AlterQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequest) kmsg.Response {
 	denied := c.authorize(ctx, authz.AlterClusterConfigs)
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
 	for _, entry := range req.Entries {
-		change, invalid := changeIn(entry)
+		change, invalid := quotaChangeIn(entry)
 		err := cmp.Or(denied, invalid)
 		if err == nil && !req.ValidateOnly {
 			err = c.changeQuota(ctx, change)
 		}
 		var answer kmsg.AlterClientQuotasResponseEntry
-		answer.ErrorCode, answer.ErrorMessage = result(err)
+		answer.ErrorCode, answer.ErrorMessage = accessResult(err)
 		for _, part := range entry.Entity {
 			answer.Entity = append(answer.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name})
 		}
@@ -107,7 +107,7 @@ func (c Call) AlterQuotas(ctx context.Context, req *kmsg.AlterClientQuotasReques
 	return resp
 }
 
-func (c Call) changeQuota(ctx context.Context, change quota.Change) error {
+func (c accessCall) changeQuota(ctx context.Context, change quota.Change) error {
 	if err := c.Store.ChangeQuota(ctx, change); err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (c Call) changeQuota(ctx context.Context, change quota.Change) error {
 	return err
 }
 
-func changeIn(entry kmsg.AlterClientQuotasRequestEntry) (quota.Change, error) {
+func quotaChangeIn(entry kmsg.AlterClientQuotasRequestEntry) (quota.Change, error) {
 	change := quota.Change{Rates: map[quota.Key]*float64{}}
 	fields := map[string]*string{typeUser: &change.User, typeClientID: &change.ClientID}
 	for _, part := range entry.Entity {
