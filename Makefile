@@ -225,19 +225,19 @@ campaign.race: ## all unit tests with the race detector
 	$(RACE) ./... $(ARGS)
 
 campaign.properties: ## topics under random operations
-	$(GO) test ./pkg/messaging/subscription ./pkg/messaging/topic ./pkg/broker/scalable -run '^TestRandom' -timeout 60m -properties.seeds 2000 $(ARGS)
+	$(GO) test ./pkg/topics/subscription ./pkg/topics/topic ./pkg/broker/scalable -run '^TestRandom' -timeout 60m -properties.seeds 2000 $(ARGS)
 
 campaign.model: ## a broker under random clients of both protocols, policies, pauses of days and crashes
 	$(GO) test ./pkg/model -timeout 120m -properties.seeds 300 $(ARGS)
 
 campaign.histories: ## clusters that share object stores, under random rollbacks, clones, restores, moves and damage
-	$(GO) test ./pkg/broker/backup -run '^TestRandomHistories$$' -timeout 120m -properties.seeds 500 $(ARGS)
+	$(GO) test ./pkg/backups/backup -run '^TestRandomHistories$$' -timeout 120m -properties.seeds 500 $(ARGS)
 
 campaign.client: ## the broker's own client under random faults
 	$(GO) test ./pkg/remote/client -run '^TestRandom' -client.seeds 2000 $(ARGS)
 
 campaign.mutations: ## put faults into the code one by one: each must make a property or the model fail
-	$(call tool,mutate) $(ARGS) pkg/messaging/subscription pkg/messaging/topic pkg/model pkg/broker/backup
+	$(call tool,mutate) $(ARGS) pkg/topics/subscription pkg/topics/topic pkg/model pkg/backups/backup
 
 campaign.journal: ## crash, flip and cut the journal, and compare it with a model
 	$(GO) test ./pkg/storage/journal -count=1 -timeout 60m -v -run 'Sweep|TestBitFlips|TestTruncatedFiles|TestRandom|Summar' -journal.sweeps 25 $(ARGS)
@@ -277,9 +277,9 @@ campaign.registry: build ## Confluent's serializers for Python, Go and Node besi
 	$(INTEGRATION) -timeout 15m -v -run 'TestConfluentSerializers|TestGeneratedPairsOfSchemas' ./kafka -registry.serializers "$(abspath $(SERIALIZERS))" $(ARGS)
 
 campaign.fuzz: test.fuzz ## also the decoders of Kafka's batches, of Produce and of payloads, whose seeds make test runs
-	$(UNIT) ./pkg/messaging/kafkabatch -run '^$$' -fuzz '^FuzzDecoders$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
+	$(UNIT) ./pkg/kafkalog/kafkabatch -run '^$$' -fuzz '^FuzzDecoders$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
 	$(UNIT) ./pkg/frontend/kafka -run '^$$' -fuzz '^FuzzProduce$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
-	$(UNIT) ./pkg/messaging/schemacodec -run '^$$' -fuzz '^FuzzCodec$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
+	$(UNIT) ./pkg/schemas/schemacodec -run '^$$' -fuzz '^FuzzCodec$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
 
 campaign.moves: build ## move a topic every 2 s for ten minutes; prints the publish gap
 	$(INTEGRATION) -timeout 60m -v -run '^TestMoves$$' ./cluster -bin ../../$(BIN) -moves.for 10m -moves.every 2s $(ARGS)

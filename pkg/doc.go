@@ -24,25 +24,28 @@
 //	│ vfs            the files of a disk                                                    │
 //	└──────────────────────────────────────────────────────────────────────────────────────┘
 //
-// The folders, by subject:
+// The folders, from the highest to the lowest. A package imports only its own folder and those below it.
 //
-//	frontend    the protocols of clients, which do not know each other: pulsar, kafka, and on HTTP admin, websocket, restproducer, console,
-//	            schemaregistry
-//	broker      the core that they share; its doc.go lists the parts
-//	messaging   topics and their logs; names, stored entries and frames; policies, schemas, compaction; Kafka's batches, offsets and readers;
-//	            a topic's part in transactions and replication; ledgers in object stores (archive), and when they go there (offload);
-//	            the graphs of scalable topics (layout); what a share group holds (sharestate, sharepartition)
-//	remote      what reaches a cluster from outside: our clients of Pulsar's protocol (client) and REST (adminclient), the copy of an
-//	            entry for another cluster (entrycopy), and the move from a Pulsar (migration, verification)
-//	            or from a Kafka (kafkamove, kafkaclient, registrycopy)
-//	storage     bookies, their journal and their client; the state machines of ledgers and of the metadata; object stores
-//	security    who a client is (auth, scram), what its role may do (authz, acl) and how fast (quota), which pages may ask (origin),
-//	            TLS (certs), and mutual TLS between the daemons (mtls)
-//	cli         the commands of geminga, which link nothing of brokers or bookies
-//	observe     health checks, metrics, traces and their export
-//	sys         I/O loops, executors, gossip, shared buffers, assertions and other tools that know nothing of messages
-//	model       a test: a broker under random clients of both protocols, beside a model of what each reader is owed
-//	testkit     for tests only: brokers and bookies in memory, a disk that crashes, collectors, virtual time
+//	model         a test: a broker under random clients of both protocols, beside a model of what each reader must get
+//	testkit       for tests only: brokers and bookies in memory, a disk that crashes, collectors, virtual time
+//	cli           the commands of geminga, which link nothing of brokers or bookies
+//	migration     the moves from a running Pulsar or Kafka
+//	frontend      the client protocols, which do not know each other: pulsar, kafka, and on HTTP admin, console, websocket,
+//	              restproducer and schemaregistry
+//	broker        the core that the front ends share: catalog, ownership, open topics, coordinators; see broker/doc.go
+//	topics        one open topic and its subscriptions: publishing, deduplication, dispatch, share groups, compaction, the rules of
+//	              geo-replication, and the segment graph of scalable topics
+//	backups       object stores and what goes into them: offloaded ledgers, backups and restores
+//	schemas       Pulsar's schemas (schema), Confluent's registry (subjects), the bridge between them, and parsers and codecs
+//	transactions  the state machines of transactions: of a coordinator, of a topic and of a subscription
+//	kafkalog      a topic as Kafka clients see it: record batches, offsets, idempotent producers and consumer positions
+//	log           the managed ledger, which chains ledgers into a topic's log; its cursors, caches and stored list of ledgers
+//	remote        our clients of Pulsar's binary protocol and of the admin REST API
+//	storage       bookies, their journal and their client; the state machines of ledgers and metadata
+//	security      authentication, authorization, quotas and TLS
+//	messaging     value types without I/O: names, policies, stored entries, Pulsar's frames and errors
+//	observe       health checks, metrics, traces and their export
+//	sys           I/O loops, executors, gossip, buffers and other tools that know nothing of messages
 //
 // Three rules give the shape. Down the path only: an upper package may import a lower one, never the reverse; the way
 // back is a callback or a small interface that the upper package owns. Meaning in the middle, I/O at both ends: ledger
@@ -106,6 +109,6 @@
 // # Locks
 //
 // Locks are leaves: under one, nothing is called that takes another. The exceptions are those that client/doc.go lists, and in
-// this order metagroup's FSM.mu before a watcher.mu, bookieclient's streams.mu before lifetime.Group.mu. Under a lock nobody
+// this order metagroup's FSM.mu before a watcher.mu, bookieclient's streams.mu before jobs.Group.mu. Under a lock nobody
 // waits for a disk or a network. What must not be reordered is posted to an executor instead.
 package pkg

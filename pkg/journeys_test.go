@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 )
 
@@ -43,9 +42,9 @@ func TestJourneys(t *testing.T) {
 // folderOf returns the folder of the package whose path ends in name.
 func folderOf(t *testing.T, name string) string {
 	t.Helper()
-	for dir := range layout {
-		if strings.HasSuffix("/"+dir, "/"+name) {
-			return dir
+	for _, pattern := range []string{name, "*/" + name} {
+		if found, _ := filepath.Glob(filepath.Join(pattern, "doc.go")); len(found) == 1 {
+			return filepath.Dir(found[0])
 		}
 	}
 	t.Fatalf("no package %s", name)

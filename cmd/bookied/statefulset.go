@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // statefulPod is a pod of a StatefulSet.
@@ -72,7 +72,7 @@ func (c *scaleCheck) scaledAway(ctx context.Context) bool {
 			c.away = replicas > 0 && replicas <= c.pod.ordinal
 			return c.away
 		}
-		if attempt == scaleAttempts || lifetime.Pause(ctx, c.retry) != nil {
+		if attempt == scaleAttempts || jobs.Pause(ctx, c.retry) != nil {
 			c.log.Warn("cannot ask Kubernetes whether this bookie is scaled away", "assuming", c.away, "error", err)
 			return c.away
 		}

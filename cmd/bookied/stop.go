@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // awaitStop goes on serving after a signal, for as long as the cluster needs this bookie and shutdownQuorumWaitSeconds allows. It
@@ -51,7 +51,7 @@ func (s *server) watchWaitingFile(ctx context.Context, data string, removed cont
 		s.log.Warn("bookied stop-now will have no effect", "error", err)
 		return
 	}
-	for lifetime.Pause(ctx, 200*time.Millisecond) == nil {
+	for jobs.Pause(ctx, 200*time.Millisecond) == nil {
 		if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 			removed(errStopNow)
 		}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"geminga/cmd/internal/version"
-	"geminga/pkg/broker/gateway"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/frontend/admin"
+	"geminga/pkg/frontend/gateway"
 	"geminga/pkg/frontend/restproducer"
 	"geminga/pkg/frontend/websocket"
 	"geminga/pkg/remote/client"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geminga/pkg/sys/cluster"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // peekAfter is how long the bookies of metadataStoreUrl have to answer before the broker looks for others through gossipJoin.
@@ -30,7 +30,7 @@ func (s *server) awaitUUID(ctx context.Context, bookies []string) error {
 				s.peekForBookies()
 			}
 		}
-		if err := lifetime.Pause(ctx, 200*time.Millisecond); err != nil {
+		if err := jobs.Pause(ctx, 200*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/schemacodec"
+	"geminga/pkg/schemas/schemacodec"
 	"geminga/pkg/testkit/avrotest"
 )
 

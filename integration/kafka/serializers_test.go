@@ -22,7 +22,7 @@ import (
 
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/protofile"
+	"geminga/pkg/schemas/protofile"
 )
 
 var serializersDir = flag.String("registry.serializers", "",

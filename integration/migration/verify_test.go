@@ -13,12 +13,12 @@ import (
 
 	"geminga/integration/internal/testkit"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/replication"
 	"geminga/pkg/migration/pulsarmove"
 	"geminga/pkg/migration/verification"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/remote/entrycopy"
+	"geminga/pkg/topics/entrycopy"
+	"geminga/pkg/topics/replication"
 )
 
 var compared = flag.String("migration.verify", "", "numbers of messages for TestVerifyTime, separated by commas; none skips it")

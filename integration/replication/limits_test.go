@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/replication"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/topics/replication"
 	"geminga/rpc/pulsarpb"
 )
 

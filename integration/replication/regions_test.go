@@ -18,7 +18,7 @@ import (
 	"geminga/integration/internal/realpulsar"
 	"geminga/integration/internal/testkit"
 	"geminga/integration/internal/wan"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topicstats"
 )
 
 var (

@@ -18,8 +18,8 @@ import (
 
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/testkit"
+	"geminga/pkg/backups/objectstore"
 	"geminga/pkg/remote/adminclient"
-	"geminga/pkg/storage/objectstore"
 	"geminga/pkg/sys/jobs"
 )
 

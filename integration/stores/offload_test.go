@@ -11,8 +11,8 @@ import (
 
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/testkit"
+	"geminga/pkg/backups/objectstore"
 	"geminga/pkg/remote/adminclient"
-	"geminga/pkg/storage/objectstore"
 )
 
 type sizes struct{ StorageSize, StoreOnlySize int64 }

@@ -19,7 +19,7 @@ import (
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/netns"
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/storage/objectstore"
+	"geminga/pkg/backups/objectstore"
 )
 
 var weed = flag.String("weed", "", "the program of SeaweedFS; empty: the store is a directory")

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/storage/objectstore"
+	"geminga/pkg/backups/objectstore"
 )
 
 func TestWhatEveryStoreDoes(t *testing.T) {

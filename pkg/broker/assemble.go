@@ -4,29 +4,28 @@ import (
 	"cmp"
 	"context"
 
+	"geminga/pkg/backups/archive"
+	"geminga/pkg/backups/backup"
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/broker/access"
-	"geminga/pkg/broker/backup"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/packages"
-	"geminga/pkg/broker/peerclients"
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
-	"geminga/pkg/broker/tiering"
-	"geminga/pkg/broker/transactions"
-	"geminga/pkg/messaging/archive"
-	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/broker/txncoordinator"
+	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/txn"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/transactions/txn"
 )
 
 // assemble builds each part from those below it. A part that has to call upward gets a function, which finds the upper part
@@ -59,9 +58,9 @@ func (s *Server) assemble() (err error) {
 	}
 	self := replicator.Self{Cluster: o.ClusterName, Version: o.Version, MaxMessageSize: o.MaxMessageSize}
 	s.Replicators = replicator.New(o.Replication, self, s.log, s.Metadata, s.Catalog)
-	s.PeerClients = peerclients.New(s.Metadata, s.log)
+	s.PeerClients = replicator.NewPeerClients(s.Metadata, s.log)
 	if o.Transactions.Enabled {
-		s.Transactions, err = transactions.New(o.Transactions, s.transactionsEnv())
+		s.Transactions, err = txncoordinator.New(o.Transactions, s.transactionsEnv())
 		if err != nil {
 			return err
 		}
@@ -165,9 +164,9 @@ func (s *Server) ownershipOptions() ownership.Options {
 	}
 }
 
-func (s *Server) transactionsEnv() transactions.Env {
+func (s *Server) transactionsEnv() txncoordinator.Env {
 	o := s.Options
-	return transactions.Env{
+	return txncoordinator.Env{
 		Bookies: s.Bookies, Archive: s.Stores.Reader(), Paused: s.gate.Paused,
 		Store: s.Metadata.Async, Catalog: s.Catalog, Owners: s.Owners, Life: s.Lifecycle, PeerTLS: o.PeerTLS,
 		Logger: s.log, MeterProvider: o.MeterProvider,

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/balancer"
-	"geminga/pkg/broker/metastore"
+	"geminga/pkg/storage/metastore"
 )
 
 // Close shuts the broker down: it refuses new topics and producers, answers the sends in flight, closes producers and

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
@@ -25,7 +25,7 @@ func TestCloseWhileNobodyAnswers(t *testing.T) {
 		s := brokertest.StartOn(t, cluster, func(o *brokertest.Options) {
 			brokertest.InBubble(o)
 			o.Ledger.LedgerStallTimeout = time.Hour
-			store.Store, o.Store = o.Store, store
+			store.Async, o.Store = o.Store, store
 		})
 		p := brokertest.Pipe(t, s)
 		p.Handshake()

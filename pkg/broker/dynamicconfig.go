@@ -10,9 +10,9 @@ import (
 	"slices"
 	"sync"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Settings is the source of a broker's options, by their names in broker.conf. Any goroutine.

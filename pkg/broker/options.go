@@ -15,35 +15,33 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	"geminga/pkg/backups/backup"
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/broker/access"
-	"geminga/pkg/broker/backup"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/packages"
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
-	"geminga/pkg/broker/tiering"
-	"geminga/pkg/broker/transactions"
+	"geminga/pkg/broker/txncoordinator"
+	"geminga/pkg/log/backlogcache"
+	"geminga/pkg/log/entrycache"
+	"geminga/pkg/log/managedledger"
+	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/managedledger/backlogcache"
-	"geminga/pkg/messaging/managedledger/entrycache"
-	"geminga/pkg/messaging/managedledger/sharedlog"
-	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/tracing"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/eventloop"
+	"geminga/pkg/topics/topic"
 )
 
 // Options of a Server. The names follow the settings of broker.conf where there is one.
@@ -68,7 +66,7 @@ type Options struct {
 	VerifyClient func([]*x509.Certificate) ([][]*x509.Certificate, error)
 
 	Bookies sharedlog.Bookies
-	Store   versionedkey.Store
+	Store   metastore.Async
 	Watch   metastore.Watch   // nil: owner records are not watched; a lost topic is noticed by its next write
 	Members ownership.Members // nil: this broker is alone
 	// LastEntry is that of bookieclient.Client. A broker with an object store needs it, and Watch.
@@ -105,7 +103,7 @@ type Options struct {
 	Settings  Settings // nil: the options are never changed
 
 	Replication  replicator.Options
-	Transactions transactions.Options
+	Transactions txncoordinator.Options
 	Scalable     scalable.Options
 	Packages     packages.Options
 	Tiering      tiering.Options
@@ -136,7 +134,7 @@ func (o *Options) EnsureDefaults() {
 	o.DefaultNumberOfNamespaceBundles = cmp.Or(o.DefaultNumberOfNamespaceBundles, 32)
 	o.KeepAliveInterval = cmp.Or(o.KeepAliveInterval, 30*time.Second)
 	o.ConnectionLivenessCheckTimeout = cmp.Or(o.ConnectionLivenessCheckTimeout, 5*time.Second)
-	o.Schemas.Strategy = cmp.Or(o.Schemas.Strategy, schema.Full)
+	o.Schemas.Strategy = cmp.Or(o.Schemas.Strategy, policy.SchemaFull)
 	o.Admission.EnsureDefaults()
 	o.Rules.EnsureDefaults()
 	o.Scalable.EnsureDefaults()

@@ -7,32 +7,29 @@ import (
 	"log/slog"
 	"sync"
 
-	"geminga/pkg/broker/backup"
-	"geminga/pkg/broker/backup/gate"
+	"geminga/pkg/backups/backup"
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/groupoffsets"
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/packages"
-	"geminga/pkg/broker/peerclients"
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
-	"geminga/pkg/broker/tiering"
-	"geminga/pkg/broker/transactions"
-	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/broker/txncoordinator"
+	"geminga/pkg/kafkalog/groupoffsets"
+	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Core is the parts of a broker that front ends use.
 type Core struct {
 	Options   *Options // as of the start
-	Lifecycle *lifecycle.State
+	Lifecycle *metastore.Lifecycle
 	Metadata  *metastore.Store
 	Catalog   *catalog.Catalog
 	Owners    *ownership.Owners
@@ -46,8 +43,8 @@ type Core struct {
 	Packages     *packages.Store
 	Scalable     *scalable.Service
 	Replicators  *replicator.Manager
-	PeerClients  *peerclients.Table
-	Transactions *transactions.Service // nil: they are off
+	PeerClients  *replicator.PeerClients
+	Transactions *txncoordinator.Service // nil: they are off
 
 	Stores  *tiering.Stores // nil: there are none
 	Backups *backup.Service // nil: there is no store
@@ -67,7 +64,7 @@ type Server struct {
 	log        *slog.Logger
 	stop       context.CancelFunc
 	background sync.WaitGroup
-	gate       gate.Gate
+	gate       backup.Gate
 	inForce    ingress.Admission // see Reconfigure
 }
 
@@ -77,7 +74,7 @@ func Open(ctx context.Context, o Options, frontends ...Frontend) (*Server, error
 	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("broker: %w", err)
 	}
-	s := &Server{Core: Core{Options: &o, Lifecycle: &lifecycle.State{}}, log: o.Logger, inForce: o.Admission}
+	s := &Server{Core: Core{Options: &o, Lifecycle: &metastore.Lifecycle{}}, log: o.Logger, inForce: o.Admission}
 	s.Lifecycle.Context, s.stop = context.WithCancel(context.Background())
 	err := s.assemble()
 	for _, f := range frontends {
@@ -146,7 +143,7 @@ func (s *Server) Self() ownership.Member { return s.Owners.Self() }
 // Ready reports why the broker cannot serve: it is shutting down, or the metadata cannot be read.
 func (s *Server) Ready(ctx context.Context) error {
 	if s.Lifecycle.Leaving.Load() {
-		return lifecycle.ErrShuttingDown
+		return metastore.ErrShuttingDown
 	}
 	return s.Metadata.Ping(ctx)
 }

@@ -7,18 +7,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/backups"
-	"geminga/pkg/cli/configs"
 	"geminga/pkg/cli/doctor"
-	"geminga/pkg/cli/groups"
 	"geminga/pkg/cli/manage"
 	"geminga/pkg/cli/messages"
 	"geminga/pkg/cli/migrate"
 	"geminga/pkg/cli/monitor"
-	"geminga/pkg/cli/packages"
 	"geminga/pkg/cli/policies"
-	"geminga/pkg/cli/regions"
 	"geminga/pkg/cli/rights"
-	"geminga/pkg/cli/segments"
 	"geminga/pkg/cli/session"
 )
 
@@ -55,11 +50,11 @@ func newRoot(s *session.Session) *cobra.Command {
 		commands []*cobra.Command
 	}{
 		{"Messages:", []*cobra.Command{messages.Produce(s), messages.Consume(s), messages.Tail(s)}},
-		{"Managing:", []*cobra.Command{manage.Topics(s), manage.Subscriptions(s), groups.Command(s), segments.Command(s),
-			manage.Schemas(s), policies.Command(s), configs.Command(s), packages.Command(s), manage.Namespaces(s), manage.Tenants(s)}},
+		{"Managing:", []*cobra.Command{manage.Topics(s), manage.Subscriptions(s), manage.Groups(s), manage.Scalable(s),
+			manage.Schemas(s), policies.Command(s), manage.Configs(s), manage.Packages(s), manage.Namespaces(s), manage.Tenants(s)}},
 		{"Access:", []*cobra.Command{manage.Permissions(s), rights.ACLs(s), rights.Users(s), rights.Quotas(s)}},
 		{"Clusters:",
-			[]*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), regions.Clusters(s), regions.Replication(s),
+			[]*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), manage.Clusters(s), manage.Replication(s),
 				backups.Backup(s), backups.Restore(s), backups.Stores(s), migrate.Command(s), manage.Contexts(s),
 				doctor.Command(s)}},
 	} {

@@ -11,8 +11,8 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/transactions/txn"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/layout"
 	"geminga/rpc/pulsarpb"
 )
 

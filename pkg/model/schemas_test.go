@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/broker/subjects"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/schemaid"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/subjects"
 	"geminga/rpc/pulsarpb"
 )
 

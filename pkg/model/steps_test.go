@@ -9,7 +9,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	topicpkg "geminga/pkg/messaging/topic"
+	topicpkg "geminga/pkg/topics/topic"
 )
 
 const maxTopics, maxReaders = 3, 4

@@ -6,9 +6,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"geminga/pkg/broker/backup"
-	"geminga/pkg/broker/tiering"
-	"geminga/pkg/messaging/offload"
+	"geminga/pkg/backups/backup"
+	"geminga/pkg/backups/offload"
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/storetest"

@@ -10,13 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/backups/offload"
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/frontend/kafka"
-	"geminga/pkg/messaging/layout"
-	"geminga/pkg/messaging/managedledger/backlogcache"
+	"geminga/pkg/log/backlogcache"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offload"
 	"geminga/pkg/sys/sparemem"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
@@ -24,6 +23,7 @@ import (
 	"geminga/pkg/testkit/kafkatest"
 	"geminga/pkg/testkit/seeds"
 	"geminga/pkg/testkit/storetest"
+	"geminga/pkg/topics/layout"
 )
 
 const (

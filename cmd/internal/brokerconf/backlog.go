@@ -8,7 +8,7 @@ import (
 
 	"geminga/cmd/internal/settings"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 // backlogSettings are the broker's level of the policies that bound backlogs.

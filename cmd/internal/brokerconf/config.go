@@ -17,10 +17,10 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/admin/functions"
 	"geminga/pkg/frontend/pulsar"
-	"geminga/pkg/messaging/managedledger/backlogcache"
-	"geminga/pkg/messaging/managedledger/entrycache"
+	"geminga/pkg/log/backlogcache"
+	"geminga/pkg/log/entrycache"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 // Config is everything that the settings set. Names that Pulsar has keep their meaning.

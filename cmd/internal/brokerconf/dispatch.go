@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"geminga/cmd/internal/settings"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 // registerDispatch has the settings of how many may use a topic, of the rates of dispatch, of what may be unacknowledged in the

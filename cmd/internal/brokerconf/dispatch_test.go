@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 // The settings of dispatch come to the option that they name, and to no other.

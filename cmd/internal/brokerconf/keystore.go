@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"geminga/cmd/internal/settings"
-	"geminga/pkg/security/javastore"
+	"geminga/pkg/security/certs"
 )
 
 // keyStore is a file of Java's keytool, which is converted to PEM as it is read.
@@ -20,11 +20,11 @@ func (k *keyStore) register(s *settings.Set, name, holds string) {
 }
 
 func (k *keyStore) decodePair(data []byte) ([]byte, error) {
-	return k.explain(javastore.Pair(data, k.password, k.password))
+	return k.explain(certs.KeystorePair(data, k.password, k.password))
 }
 
 func (k *keyStore) decodeTrust(data []byte) ([]byte, error) {
-	return k.explain(javastore.Trust(data, k.password))
+	return k.explain(certs.TruststoreCertificates(data, k.password))
 }
 
 func (k *keyStore) explain(text []byte, err error) ([]byte, error) {

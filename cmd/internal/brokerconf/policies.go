@@ -5,7 +5,7 @@ import (
 
 	"geminga/cmd/internal/settings"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 // policySettings are the broker's level of the policies that no other option stands for.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"geminga/cmd/internal/settings"
-	"geminga/pkg/messaging/layout"
+	"geminga/pkg/topics/layout"
 )
 
 func (c *Config) registerScalable(s *settings.Set) {

@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"geminga/cmd/internal/settings"
-	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/schemas/schemabridge"
 )
 
 // registrySettings are those of the port for Confluent's Schema Registry API.

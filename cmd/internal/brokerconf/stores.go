@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"geminga/cmd/internal/settings"
+	"geminga/pkg/backups/objectstore"
+	"geminga/pkg/backups/offload"
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/broker"
-	"geminga/pkg/broker/tiering"
-	"geminga/pkg/messaging/offload"
-	"geminga/pkg/storage/objectstore"
 )
 
 // storeSettings name the object stores.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/broker/tiering"
-	"geminga/pkg/messaging/offload"
-	"geminga/pkg/storage/objectstore"
+	"geminga/pkg/backups/objectstore"
+	"geminga/pkg/backups/offload"
+	"geminga/pkg/backups/tiering"
 )
 
 // No test here sends a request to a store.

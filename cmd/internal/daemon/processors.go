@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"geminga/cmd/internal/settings"
-	"geminga/pkg/sys/bulk"
+	"geminga/pkg/storage/readlane"
 )
 
 // With idle processors, Go wakes a thread at nearly every hand-over between goroutines. So a daemon runs on one processor for as
@@ -38,7 +38,7 @@ func (p *Processors) Register(s *settings.Set) {
 // Adapt works until stop, which gives all processors back. Whatever is sized by GOMAXPROCS must have been made before.
 // On any number of processors, reads of a backlog give way from now on.
 func (p Processors) Adapt() (stop func()) {
-	bulk.Enable()
+	readlane.EnableBulk()
 	if !p.Adaptive || os.Getenv("GOMAXPROCS") != "" || runtime.GOMAXPROCS(0) == 1 || busyTime() == 0 {
 		return func() {}
 	}

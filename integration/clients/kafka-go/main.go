@@ -17,6 +17,8 @@ import (
 
 	"github.com/segmentio/kafka-go"
 	"github.com/segmentio/kafka-go/sasl/plain"
+
+	"geminga/pkg/frontend/kafka"
 )
 
 // fixture is what one check works with. Its topic and its group have the same name.

@@ -34,7 +34,7 @@ func sweep(ctx context.Context, o options) error {
 // dispatchNote says how much of the dispatch work is on the executors of topics. That is not measured but built in.
 const dispatchNote = `
 Share of dispatch work on topic executors: none. Subscriptions have executors of a pool of their own, and what belongs to
-one asserts that it runs there in builds with invariants: go test -tags invariants ./pkg/messaging/topic ./pkg/messaging/managedledger
+one asserts that it runs there in builds with invariants: go test -tags invariants ./pkg/topics/topic ./pkg/log/managedledger
 `
 
 func sweepHeader(setting string) {

@@ -11,7 +11,7 @@ import (
 	"geminga/integration/internal/torture"
 	"geminga/integration/perf/load"
 	"geminga/integration/perf/stats"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 func (o *options) burst(ctx context.Context) error {
@@ -57,7 +57,7 @@ func (o *options) oneBurst(ctx context.Context, adaptive bool) (r load.Result, e
 		if adaptive {
 			quiet = awaitOneProcessor(ctx, server.Daemons.All())
 		}
-		quiet = cmp.Or(quiet, lifetime.Pause(ctx, 2*time.Second))
+		quiet = cmp.Or(quiet, jobs.Pause(ctx, 2*time.Second))
 	})
 	return r, errors.Join(quiet, err, server.Stop())
 }
@@ -70,7 +70,7 @@ func awaitOneProcessor(ctx context.Context, daemons []*harness.Proc) error {
 			if metrics, _ := (torture.Watch{HTTP: p.HTTP}).Metrics(ctx); metrics["go_sched_gomaxprocs_threads"] == 1 {
 				break
 			}
-			if err := lifetime.Pause(ctx, 500*time.Millisecond); err != nil {
+			if err := jobs.Pause(ctx, 500*time.Millisecond); err != nil {
 				return fmt.Errorf("%s does not choose one processor; is GOMAXPROCS set? %w", p.Name, err)
 			}
 		}

@@ -23,7 +23,7 @@ import (
 	"geminga/integration/perf/host"
 	"geminga/integration/perf/load"
 	"geminga/integration/perf/peers"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 //go:embed pom.xml
@@ -90,15 +90,15 @@ func (r *run) phases(ctx context.Context, res *load.Result) error {
 		r.producer.WaitLogged(ctx, "Created producers")); err != nil {
 		return err
 	}
-	if err := lifetime.Pause(ctx, r.Scenario.Warmup); err != nil {
+	if err := jobs.Pause(ctx, r.Scenario.Warmup); err != nil {
 		return err
 	}
 	stored, err := r.measure(ctx, res)
 	if err != nil {
 		return err
 	}
-	_ = lifetime.Pause(ctx, 200*time.Millisecond) // the last messages are on their way to the listener
-	_ = r.consumer.Term(r.Scenario.Timeout)       // its status is that of the signal
+	_ = jobs.Pause(ctx, 200*time.Millisecond) // the last messages are on their way to the listener
+	_ = r.consumer.Term(r.Scenario.Timeout)   // its status is that of the signal
 	_ = r.producer.Term(r.Scenario.Timeout)
 	produced, _ := os.ReadFile(r.producer.Log)
 	consumed, _ := os.ReadFile(r.consumer.Log)
@@ -125,7 +125,7 @@ func (r *run) measure(ctx context.Context, res *load.Result) (int64, error) {
 	generators := host.NewMeter(r.producer.PID(), r.consumer.PID())
 	start, before, generated, switches, stolen := time.Now(), r.Servers.Read(), generators.Read(),
 		r.Servers.Switches(), host.Stolen()
-	if err := lifetime.Pause(ctx, r.Scenario.Duration); err != nil {
+	if err := jobs.Pause(ctx, r.Scenario.Duration); err != nil {
 		return 0, err
 	}
 	generators.Read()
@@ -173,7 +173,7 @@ func (r *run) stopProducing(ctx context.Context, last *counters) error {
 	}
 	for before := int64(-1); last.In != before || last.Out < last.In; {
 		before = last.In
-		if err := cmp.Or(lifetime.Pause(ctx, 50*time.Millisecond), r.rest(ctx, http.MethodGet, "/stats", last)); err != nil {
+		if err := cmp.Or(jobs.Pause(ctx, 50*time.Millisecond), r.rest(ctx, http.MethodGet, "/stats", last)); err != nil {
 			return fmt.Errorf("%d of %d messages are delivered: %w", last.Out, last.In, err)
 		}
 	}

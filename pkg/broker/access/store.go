@@ -14,11 +14,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/quota"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 

@@ -9,11 +9,10 @@ import (
 
 	"geminga/pkg/broker/balance"
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // LoadOptions say how bundles are spread over brokers. With the zero value a broker reports its load, and nothing else.
@@ -47,7 +46,7 @@ type Balancer struct {
 
 	self    *Options
 	log     *slog.Logger
-	life    *lifecycle.State
+	life    *metastore.Lifecycle
 	meta    *metastore.Store
 	owners  *ownership.Owners
 	topics  *serving.Registry

@@ -11,10 +11,9 @@ import (
 
 	"geminga/pkg/broker/balance"
 	"geminga/pkg/broker/balancer"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/eventloop"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
@@ -261,7 +260,7 @@ func TestLeavingBrokerNamesSuccessors(t *testing.T) {
 	for _, delay := range []time.Duration{0, 600 * time.Millisecond} {
 		withFleet(t, func(t *testing.T, f *fleet) {
 			slow := &lateCommits{}
-			a := f.join("a", func(o *brokertest.Options) { slow.Store, o.Store = o.Store, slow })
+			a := f.join("a", func(o *brokertest.Options) { slow.Async, o.Store = o.Store, slow })
 			f.create(a, 160)
 			p := f.client(a)
 			for i := range 160 {
@@ -308,12 +307,12 @@ func TestBusyLoopTellsSuccessorBeforeItCloses(t *testing.T) {
 }
 
 type lateCommits struct {
-	versionedkey.Store
+	metastore.Async
 	delay atomic.Int64
 }
 
 func (s *lateCommits) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
-	time.AfterFunc(time.Duration(s.delay.Load()), func() { s.Store.Commit(txn, done) })
+	time.AfterFunc(time.Duration(s.delay.Load()), func() { s.Async.Commit(txn, done) })
 }
 
 func TestGoClientIsToldAgainOfAClosingThatItMayHaveMissed(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 
 	"geminga/pkg/broker/balance"
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Bundles unloads and splits bundles for administrators, and reports their traffic.

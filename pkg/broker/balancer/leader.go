@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"geminga/pkg/broker/balance"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"geminga/pkg/broker/balance"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 

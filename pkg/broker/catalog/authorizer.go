@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"geminga/pkg/broker/access"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Authorizer decides what a role may do, by the grants and the ACLs in the metadata.

@@ -8,11 +8,11 @@ import (
 	"sync"
 
 	"geminga/pkg/broker/access"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/schemas/schema"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/topic"
 )
 
 // Catalog keeps the records that say which topics exist and how many partitions they have (Pulsar's TopicResources).

@@ -9,8 +9,8 @@ import (
 	"maps"
 	"slices"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Outcomes of changes to clusters, in Pulsar's words.

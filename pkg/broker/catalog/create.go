@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/topic"
 )
 
 // A topic is created only under a name that consumers will find. A producer keeps the names that it learned when it

@@ -11,10 +11,10 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"strings"
 
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/topics/topic"
 )
 
 // TopicRecords is what the metadata says of topics, open or not.

@@ -7,10 +7,10 @@ import (
 	"maps"
 	"reflect"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Permissions on a topic go with it, wherever they are stored: a later topic of the same name may belong to somebody else.

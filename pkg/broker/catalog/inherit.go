@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"strings"
 
-	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/log/cursor"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/topics/topic"
 )
 
 // Producers may find a new partition before consumers do, so it is created with the topic's subscriptions. Adding or deleting

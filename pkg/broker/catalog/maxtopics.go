@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/storage/metastore"
 )
 
 // ErrTooManyTopics says that a namespace has reached maxTopicsPerNamespace.

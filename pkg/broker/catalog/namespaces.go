@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Outcomes of changes to namespaces, for the admin API, in Pulsar's words, which its clients print and test.

@@ -5,14 +5,13 @@ import (
 	"log/slog"
 
 	"geminga/pkg/broker/access"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Options are the settings of a Catalog, and what it has to ask the layers above it.
@@ -49,7 +48,7 @@ type Options struct {
 }
 
 // New builds each part from those before it.
-func New(o Options, meta *metastore.Store, life *lifecycle.State) *Catalog {
+func New(o Options, meta *metastore.Store, life *metastore.Lifecycle) *Catalog {
 	config, registry := newLiveConfig(&o), schema.NewRegistry(meta.Async)
 	registry.Observe(o.SchemaObserver)
 	policies := newPolicyWatch(meta, config)

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"slices"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // retired is the owner record of a bundle that has been split. It is never deleted: a broker with the old boundaries learns from

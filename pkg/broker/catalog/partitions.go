@@ -10,13 +10,12 @@ import (
 	"slices"
 	"time"
 
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/log/logerror"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/topic"
 )
 
 // Outcomes of changes to topics, for the admin API.
@@ -29,7 +28,7 @@ var (
 	ErrStrayPartition  = errors.New("no consumer of the partitioned topic would read it: delete it, or ask for more partitions")
 )
 
-var errDeleting = lifecycle.NewTransient("a deletion is under way")
+var errDeleting = metastore.NewRetryable("a deletion is under way")
 
 // partitioned is the record of a partitioned topic, the value of a PartitionedKey. The partitions are topics of their own,
 // which are created when they are first used (create.go); lists of topics name them before.

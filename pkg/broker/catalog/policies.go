@@ -8,11 +8,11 @@ import (
 	"reflect"
 	"slices"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/topic"
 )
 
 // Policies reads and edits policies for administrators. They are stored in the record of their namespace, or in a record of the

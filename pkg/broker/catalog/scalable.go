@@ -10,14 +10,14 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/layout"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/topics/topic"
 )
 
 // Reasons why something cannot be done with a scalable topic.

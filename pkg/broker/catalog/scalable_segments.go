@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 
-	"geminga/pkg/messaging/layout"
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/log/cursor"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/topics/topic"
 )
 
 // A segment exists while its topic's record has it. As with a partition, its list of ledgers is stored when it is first used, and

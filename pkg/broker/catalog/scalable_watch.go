@@ -6,10 +6,10 @@ import (
 	"strings"
 	"sync"
 
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/layout"
 )
 
 // scalableWatch knows which topics are scalable, and wakes those who wait for a record to change. They then read it themselves,

@@ -6,16 +6,17 @@ import (
 	"errors"
 	"fmt"
 
-	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/policy"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/schemabridge"
 )
 
 // SchemaOptions hold for the topics and namespaces whose Policies say nothing else.
 type SchemaOptions struct {
-	Strategy           schema.Strategy // schemaCompatibilityStrategy
-	DisableAutoUpdate  bool            // isAllowAutoUpdateSchemaEnabled=false
-	ValidationEnforced bool            // isSchemaValidationEnforced
+	Strategy           policy.SchemaStrategy // schemaCompatibilityStrategy
+	DisableAutoUpdate  bool                  // isAllowAutoUpdateSchemaEnabled=false
+	ValidationEnforced bool                  // isSchemaValidationEnforced
 	Registry           schemabridge.Options
 }
 
@@ -36,7 +37,7 @@ type Schemas struct {
 func (s *Schemas) SchemaRegistry() *schema.Registry { return s.registry }
 
 // SchemaStrategy returns the strategy in force for a topic, which need not exist.
-func (s *Schemas) SchemaStrategy(ctx context.Context, name naming.TopicName) (schema.Strategy, error) {
+func (s *Schemas) SchemaStrategy(ctx context.Context, name naming.TopicName) (policy.SchemaStrategy, error) {
 	_, p, err := s.policies.policiesOf(ctx, name)
 	return p.SchemaStrategy, cmp.Or(err, s.namespaces.checkNamespace(ctx, name.NamespaceName()))
 }
@@ -125,7 +126,7 @@ func (s *Schemas) ConsumerSchema(ctx context.Context, name naming.TopicName, dec
 	case use == TopicIdle:
 		_, err := s.ProducerSchema(ctx, name, declared)
 		return err
-	case use == TopicUsedBeforeSchemas || p.SchemaStrategy == schema.AlwaysCompatible || declared.Type == schema.None:
+	case use == TopicUsedBeforeSchemas || p.SchemaStrategy == policy.SchemaAlwaysCompatible || declared.Type == schema.None:
 		return nil
 	}
 	return fmt.Errorf("%w: %s is in use without a schema, so a consumer cannot give it one", schema.ErrIncompatible, name)

@@ -8,7 +8,6 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/schema"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
@@ -19,7 +18,7 @@ var aString, aNumber = brokertest.Primitive(pulsarpb.Schema_String), brokertest.
 // The broker's settings hold until a namespace says otherwise, and that until a topic does.
 func TestSchemaPolicies(t *testing.T) {
 	brokertest.OnStage(t, func(o *brokertest.Options) {
-		o.Schemas = catalog.SchemaOptions{Strategy: schema.AlwaysCompatible, DisableAutoUpdate: true, ValidationEnforced: true}
+		o.Schemas = catalog.SchemaOptions{Strategy: policy.SchemaAlwaysCompatible, DisableAutoUpdate: true, ValidationEnforced: true}
 	}, func(g *brokertest.Stage) {
 		d, ctx, n := g.Broker.Services(), g.T.Context(), brokertest.Parse(t, "t")
 		namespace := func(edit func(*policy.Policies)) {
@@ -35,7 +34,7 @@ func TestSchemaPolicies(t *testing.T) {
 		g.AdmitsConsumer(false, "t", aNumber)
 		g.AdmitsProducer(false, "t", aNumber)
 		brokertest.Steps(t, d.Policies.EditTopicPolicies(ctx, n, func(p *policy.Policies) {
-			p.SchemaStrategy = schema.AlwaysCompatible
+			p.SchemaStrategy = policy.SchemaAlwaysCompatible
 		}), nil)
 		g.AdmitsProducer(true, "t", aNumber)
 		namespace(func(p *policy.Policies) { p.AutoUpdateSchema = nil })
@@ -102,7 +101,7 @@ func TestDeduplicationPolicy(t *testing.T) {
 		}), nil)
 		deduplicates(true)
 		brokertest.Steps(t, d.Policies.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) {
-			p.SchemaStrategy = schema.Forward
+			p.SchemaStrategy = policy.SchemaForward
 		}), nil)
 		g.HearsNothing()
 		brokertest.Steps(t, d.Policies.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.Deduplication = new(false) }), nil)
@@ -114,7 +113,7 @@ func TestDeduplicationPolicy(t *testing.T) {
 func TestKnownSchemasNeedNoMetadata(t *testing.T) {
 	store := &brokertest.HeldStore{}
 	brokertest.OnStage(t, func(o *brokertest.Options) {
-		store.Store, o.Store, o.Schemas.Strategy = o.Store, store, schema.AlwaysCompatible
+		store.Async, o.Store, o.Schemas.Strategy = o.Store, store, policy.SchemaAlwaysCompatible
 	}, func(g *brokertest.Stage) {
 		g.AdmitsProducer(true, "t", aNumber)
 		g.AdmitsProducer(true, "t", aString)

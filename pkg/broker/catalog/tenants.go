@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"geminga/pkg/broker/access"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Outcomes of changes to tenants, in Pulsar's words, which its clients print and test.

@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/topic"
 )
 
 // TopicInfo is a persistent topic as a whole.

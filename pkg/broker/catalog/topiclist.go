@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // topicSet is the persistent topics of a namespace, put together from the records below its two prefixes.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/eventloop"
 )
 
@@ -66,7 +66,7 @@ func (h *handler) Opened(ec *eventloop.Conn) {
 	h.s.Counts.connOpened(c.Refusal)
 	c.Session = port.Protocol(c)
 	if h.s.meta.Life.Closing.Load() {
-		ec.Close(lifecycle.ErrShuttingDown)
+		ec.Close(metastore.ErrShuttingDown)
 	} else if h.s.cutOff.Load() {
 		ec.Close(errCutOff)
 	}

@@ -10,8 +10,8 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/eventloop"
 	"geminga/pkg/sys/jobs"
 )

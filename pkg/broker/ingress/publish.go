@@ -5,7 +5,7 @@ import (
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 // ioLoop is what is kept for one I/O loop. Loop-owned.

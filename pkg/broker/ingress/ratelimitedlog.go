@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"geminga/pkg/sys/loglimit"
+	"geminga/pkg/sys/eventloop"
 )
 
 // WarningKind classifies problems with clients. Each kind has its own limit in the log.
@@ -34,7 +34,7 @@ const (
 // rateLimitedLog keeps misbehaving clients from filling the log.
 type rateLimitedLog struct {
 	log    *slog.Logger
-	limits [kinds]loglimit.Limit
+	limits [kinds]eventloop.LogLimit
 }
 
 // warn logs a line unless one with the same cause was logged shortly before. Any goroutine.

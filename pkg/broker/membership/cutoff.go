@@ -10,7 +10,7 @@ import (
 	"geminga/pkg/storage/bookieclient"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/cluster"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // What a broker gossips about its contact with the bookies. Older builds say nothing.
@@ -100,7 +100,7 @@ func (c *cutOffDetector) anotherReaches(silentToo bool) bool {
 func (m *Members) WatchCutOff(ctx context.Context, client *bookieclient.Client, setCutOff func(bool), log *slog.Logger) {
 	gossip := m.cluster.Load()
 	c := cutOffDetector{others: map[string]*otherBroker{}, stopped: m.refuses}
-	for was := ""; lifetime.Pause(ctx, cutOffCheck) == nil; {
+	for was := ""; jobs.Pause(ctx, cutOffCheck) == nil; {
 		others := slices.DeleteFunc(cluster.WithRole(gossip.Members(), cluster.Broker), func(b cluster.Member) bool {
 			return b.Name == gossip.Self().Name
 		})

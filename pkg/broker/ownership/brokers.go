@@ -11,9 +11,9 @@ import (
 	"sync"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Errors about a broker that an administrator names.

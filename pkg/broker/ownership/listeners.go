@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 

@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -82,7 +81,7 @@ func (l *Lookups) Acquire(ctx context.Context, name naming.TopicName) (*Bundle, 
 func (l *Lookups) provisional(ctx context.Context, name naming.TopicName, authoritative bool) (Location, error) {
 	o := l.owners
 	if l.listeners.urls.Load() == nil || o.life.Closing.Load() {
-		return Location{}, lifecycle.ErrShuttingDown
+		return Location{}, metastore.ErrShuttingDown
 	}
 	key := l.namespaces.DefaultBundles().Of(name.String()).Key(name.NamespaceName())
 	c := o.opts.Candidate(key, o.Live())

@@ -12,11 +12,10 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -46,7 +45,7 @@ type Owners struct {
 	opts           *Options
 	meta           *metastore.Store
 	namespaces     *catalog.Namespaces
-	life           *lifecycle.State
+	life           *metastore.Lifecycle
 	transferChecks jobs.Limit
 	mu             struct {
 		sync.Mutex
@@ -95,12 +94,12 @@ const maxRounds = 5
 
 // Errors after which a client looks its topic up again.
 var (
-	ErrNotOwner = lifecycle.NewTransient("topic is not served here, look it up again")
-	ErrMoved    = lifecycle.NewTransient("topic moved meanwhile, look it up again")
+	ErrNotOwner = metastore.NewRetryable("topic is not served here, look it up again")
+	ErrMoved    = metastore.NewRetryable("topic moved meanwhile, look it up again")
 )
 
 // New returns an ownership without bundles. It takes none before Listeners.Advertise.
-func New(opts Options, meta *metastore.Store, namespaces *catalog.Namespaces, life *lifecycle.State) (*Owners, error) {
+func New(opts Options, meta *metastore.Store, namespaces *catalog.Namespaces, life *metastore.Lifecycle) (*Owners, error) {
 	o := &Owners{opts: &opts, meta: meta, namespaces: namespaces, life: life, Listeners: &Listeners{meta: meta, opts: &opts}}
 	o.Brokers = &Brokers{meta, &opts, o.Live}
 	o.Lookups = &Lookups{namespaces: namespaces, owners: o, listeners: o.Listeners}
@@ -160,7 +159,7 @@ func (o *Owners) lookup(n naming.TopicName, authoritative bool, done func(Locati
 // lookupHash reads the boundaries again when they have led to a retired bundle.
 func (o *Owners) lookupHash(ns naming.NamespaceName, hash uint32, s lookupRequest, attempt int) {
 	if o.Listeners.urls.Load() == nil || o.life.Closing.Load() {
-		s.done(Location{}, lifecycle.ErrShuttingDown)
+		s.done(Location{}, metastore.ErrShuttingDown)
 		return
 	}
 	o.Boundaries(ns, attempt > 0, func(all catalog.Boundaries, err error) {
@@ -278,7 +277,7 @@ func (o *Owners) redirect(b *Bundle, p Location, later func()) {
 func (o *Owners) decideLater(b *Bundle, authoritative bool, attempt int, decide func()) {
 	const pause = 50 * time.Millisecond
 	if o.life.Closing.Load() {
-		o.finish(b, Location{}, lifecycle.ErrShuttingDown)
+		o.finish(b, Location{}, metastore.ErrShuttingDown)
 		return
 	}
 	time.AfterFunc(pause, func() {
@@ -296,7 +295,7 @@ func (o *Owners) decideLater(b *Bundle, authoritative bool, attempt int, decide 
 // claim tries to become the owner.
 func (o *Owners) claim(b *Bundle, old metadata.OwnerInfo, version int64, authoritative bool, attempt int) {
 	if o.life.Closing.Load() {
-		o.finish(b, Location{}, lifecycle.ErrShuttingDown)
+		o.finish(b, Location{}, metastore.ErrShuttingDown)
 		return
 	}
 	info := metadata.OwnerInfo{Epoch: old.Epoch + 1, MovedAt: old.MovedAt}

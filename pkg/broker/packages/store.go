@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io"
 
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/archive"
-	"geminga/pkg/messaging/managedledger/ledgerlist"
-	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/backups/archive"
+	"geminga/pkg/log/ledgerlist"
+	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 

@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"time"
 
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/replication"
+	"geminga/pkg/topics/topicstats"
 )
 
 func TestAStandbyThatIsSetUpAnewAcknowledgesNothingUnconsumed(t *testing.T) {

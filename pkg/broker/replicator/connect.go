@@ -10,9 +10,9 @@ import (
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/schema"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/topics/replication"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/certs"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"geminga/pkg/messaging/replication"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
+	"geminga/pkg/topics/replication"
 )
 
 const (

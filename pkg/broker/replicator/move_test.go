@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/replication"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/replication"
 )
 
 const moveAPI = ordersAPI + "/replicationSource/old/move"

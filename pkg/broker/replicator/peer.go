@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/topicstats"
 	"geminga/rpc/pulsarpb"
 )
 

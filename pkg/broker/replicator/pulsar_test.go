@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/topicstats"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -8,17 +8,17 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/broker/peerclients"
+	"geminga/pkg/broker/replicator"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/replication"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/authtest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/replication"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -206,7 +206,7 @@ func (r *region) toldSize(producer string) (size, attempts int) {
 
 func TestOnlyAPulsarsReplicatorIsToldAHigherLimit(t *testing.T) {
 	east := mesh(t, 1)[0]
-	replicator := naming.ReplicatorProducer("old", "east")
+	ofReplicator := naming.ReplicatorProducer("old", "east")
 	wants := func(producer string, size, attempts int) {
 		t.Helper()
 		if gotSize, gotAttempts := east.toldSize(producer); gotSize != size || gotAttempts != attempts {
@@ -214,9 +214,9 @@ func TestOnlyAPulsarsReplicatorIsToldAHigherLimit(t *testing.T) {
 		}
 	}
 	wants("a", 5<<20, 1)
-	wants(replicator, 1<<30, 2)
+	wants(ofReplicator, 1<<30, 2)
 	wants("b", 5<<20, 2) // it has the replicator's address, role and version
-	wants(replicator, 1<<30, 1)
+	wants(ofReplicator, 1<<30, 1)
 	if size := brokertest.Dial(t, east.broker).Handshake().GetMaxMessageSize(); size != 5<<20 {
 		t.Errorf("another client is told %d", size)
 	}
@@ -225,9 +225,9 @@ func TestOnlyAPulsarsReplicatorIsToldAHigherLimit(t *testing.T) {
 		return len(check[[]metadata.Item](t)(east.broker.Metadata.List(t.Context(), metadata.PeerClientsPrefix))) == 1
 	})
 	east.crash()
-	key := peerclients.KeyOf("127.0.0.1:1", "", javaClient)
+	key := replicator.PeerKeyOf("127.0.0.1:1", "", javaClient)
 	brokertest.Eventually(t, "the next broker knows it", func() bool { return east.broker.PeerClients.Guess(key) })
-	wants(replicator, 1<<30, 1)
+	wants(ofReplicator, 1<<30, 1)
 }
 
 func TestAnEntryThatNoConsumerCouldTakeStopsOnlyItsTopic(t *testing.T) {

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"slices"
 
-	"geminga/pkg/broker/schemabridge"
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/schemaid"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/storage/ledger"
 )
 

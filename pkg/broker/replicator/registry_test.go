@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker"
-	"geminga/pkg/broker/subjects"
 	"geminga/pkg/frontend/kafka"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schemaid"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/topics/topicstats"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -8,15 +8,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
+	"geminga/pkg/topics/replication"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topicstats"
 )
 
 const (

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"geminga/pkg/frontend/admin/inventory"
-	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/replication"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
 	"geminga/rpc/pulsarpb"
 )
 

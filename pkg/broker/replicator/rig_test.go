@@ -22,10 +22,10 @@ import (
 
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/topicstats"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/replication"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/replication"
 )
 
 // session is one registration of a replicator's producer. Once it is open it belongs to the replicator's executor, except for

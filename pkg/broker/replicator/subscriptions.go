@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/replication"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
+	"geminga/pkg/topics/replication"
 )
 
 // subscriptionSync keeps a topic's replicated subscriptions in step with the other clusters. It runs on the topic's executor.

@@ -9,9 +9,9 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/sys/executor"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
 )
 
 // freshFor is how long after its creation a topic is created in other clusters even if it has no messages.

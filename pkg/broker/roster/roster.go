@@ -15,9 +15,9 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // Errors of Forget.

@@ -14,10 +14,9 @@ import (
 
 	"go.opentelemetry.io/otel/metric/noop"
 
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/bubble"
 )
@@ -52,7 +51,7 @@ func (w *world) start(host string) process {
 	self, client, began := w.join(host), w.bookies.Client(), time.Now()
 	settled := func() bool { return time.Since(began) > 5*time.Second }
 	r, err := New(Env{
-		Metadata: metastore.New(client, client.Watch, &lifecycle.State{}), Settled: settled,
+		Metadata: metastore.New(client, client.Watch, &metastore.Lifecycle{}), Settled: settled,
 		Logger: slog.New(slog.DiscardHandler), MeterProvider: noop.NewMeterProvider(),
 		Live: func() []ownership.Member {
 			live := []ownership.Member{self}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/sys/jobs"
 )
 
 const (
@@ -28,7 +28,7 @@ type upkeep struct {
 func (r *Roster) Run(ctx context.Context) {
 	r.env.Metadata.Watch(ctx, metadata.RosterPrefix, r.changed)
 	u := upkeep{Roster: r}
-	for pause := 50 * time.Millisecond; lifetime.Pause(ctx, pause) == nil; {
+	for pause := 50 * time.Millisecond; jobs.Pause(ctx, pause) == nil; {
 		records, synced := r.records()
 		if !synced {
 			continue

@@ -9,11 +9,11 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/topics/topicstats"
 )
 
 type operation string

@@ -9,21 +9,20 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/layout"
 )
 
 // migratedCompactionThreshold is the one that a migration gives a topic that was compacted only on request.
 const migratedCompactionThreshold = 100 << 20
 
 var (
-	errDeleting = lifecycle.NewTransient("the scalable topic is being deleted")
-	errPending  = lifecycle.NewTransient("another change of the topic's segments is under way")
+	errDeleting = metastore.NewRetryable("the scalable topic is being deleted")
+	errPending  = metastore.NewRetryable("another change of the topic's segments is under way")
 )
 
 // CreateAsAdmin makes a topic with so many segments.

@@ -6,12 +6,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/transactions/txn"
+	"geminga/pkg/transactions/txnstate"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -9,12 +9,11 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/layout"
 )
 
 // retryPause is waited after a failure by what must go on for as long as a client is connected.
@@ -118,7 +117,7 @@ func (s *Service) FollowGraph(ctx context.Context, l Lookup, send func(*layout.R
 func (s *Service) retry(ctx context.Context, try func(context.Context) error) error {
 	return s.env.Metadata.Retry(ctx, func(ctx context.Context) error {
 		err := try(ctx)
-		if lifecycle.Transient(err) {
+		if metastore.Retryable(err) {
 			return metastore.Unreachable(err)
 		}
 		return err
@@ -128,7 +127,7 @@ func (s *Service) retry(ctx context.Context, try func(context.Context) error) er
 // onEach calls read after each change, and again after a pause while it fails, until ctx ends.
 func onEach(ctx context.Context, changes <-chan struct{}, read func() error) {
 	for jobs.Receive(ctx, changes) {
-		for lifecycle.Transient(read()) {
+		for metastore.Retryable(read()) {
 			if !jobs.Receive(ctx, time.After(retryPause)) {
 				return
 			}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/topics/layout"
 )
 
 const (

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/layout"
 )
 
 // groupReader finds out which segments a group may read. It follows the record, and waits for sealed segments to drain.
@@ -42,7 +42,7 @@ func (r *groupReader) run(ctx context.Context, moved bool) {
 	for ctx.Err() == nil {
 		r.publish()
 		var again <-chan time.Time
-		if lifecycle.Transient(err) {
+		if metastore.Retryable(err) {
 			again = time.After(retryPause)
 		}
 		select {

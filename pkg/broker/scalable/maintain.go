@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/topics/topicstats"
 )
 
 const (

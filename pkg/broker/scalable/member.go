@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/layout"
 )
 
 // Member is a consumer that shares a topic's segments with the others of its subscription. The broker that has its connection

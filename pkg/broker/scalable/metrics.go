@@ -9,8 +9,8 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/observe/series"
+	"geminga/pkg/topics/layout"
 )
 
 // meters are the metrics of all scalable topics of this broker together. A segment has those of any topic.

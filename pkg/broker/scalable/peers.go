@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/layout"
 )
 
 // CallsPath is where a broker posts a call, as JSON, to the owner of a segment or to the controller of a topic.
@@ -72,7 +72,7 @@ func (s *Service) ask(ctx context.Context, name naming.TopicName, c call) (answe
 			return a, err
 		}
 		if s.env.Metadata.Life.Closing.Load() || !jobs.Receive(ctx, time.After(pause)) {
-			return a, lifecycle.NewTransient(fmt.Sprintf("%s does not answer: %v", name, err))
+			return a, metastore.NewRetryable(fmt.Sprintf("%s does not answer: %v", name, err))
 		}
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/broker/transactions/txnstate"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/seeds"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/transactions/txnstate"
 )
 
 const keys = 8

@@ -10,14 +10,14 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/scalable"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/authtest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
 

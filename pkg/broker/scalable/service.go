@@ -14,12 +14,12 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/layout"
 )
 
 // Reasons to refuse a request.

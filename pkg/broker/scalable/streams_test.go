@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/transactions/txnstate"
 	"geminga/rpc/pulsarpb"
 )
 

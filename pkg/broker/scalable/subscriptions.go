@@ -8,12 +8,11 @@ import (
 	"fmt"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/layout"
 )
 
 // maxProperties bounds those of a new subscription in bytes of JSON, so that a call with them fits into a request.
@@ -22,7 +21,7 @@ const maxProperties = 32 << 10
 // queueType is the type that stats show for a subscription with queue consumers.
 const queueType = "Shared"
 
-var errUnsubscribing = lifecycle.NewTransient("the subscription is being deleted")
+var errUnsubscribing = metastore.NewRetryable("the subscription is being deleted")
 
 // JoinSubscription implements serving.ScalableTopics.
 func (s *Service) JoinSubscription(ctx context.Context, segment naming.TopicName, j serving.Joining) (bool, error) {

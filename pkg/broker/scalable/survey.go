@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/topics/topicstats"
 )
 
 // Survey is a topic with the figures of all its parts.

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/layout"
-	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/topics/layout"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -35,7 +35,7 @@ type world struct {
 
 // mortalStore kills its broker at a commit.
 type mortalStore struct {
-	versionedkey.Store
+	metastore.Async
 	client      *bookietest.Client
 	commitsLeft atomic.Int64 // not above 0: it lives
 }
@@ -44,7 +44,7 @@ func (m *mortalStore) Commit(txn metadata.Txn, done func(metadata.Outcome, error
 	if m.commitsLeft.Add(-1) == 0 {
 		m.client.Cut()
 	}
-	m.Store.Commit(txn, done)
+	m.Async.Commit(txn, done)
 }
 
 func inWorld(t *testing.T, options func(*brokertest.Options), f func(*world)) {
@@ -59,7 +59,7 @@ func inWorld(t *testing.T, options func(*brokertest.Options), f func(*world)) {
 
 func (w *world) start() {
 	w.Broker = brokertest.StartOn(w.t, w.cluster, brokertest.InBubble, func(o *brokertest.Options) {
-		w.store = &mortalStore{Store: o.Store, client: o.Store.(*bookietest.Client)}
+		w.store = &mortalStore{Async: o.Store, client: o.Store.(*bookietest.Client)}
 		o.Store, o.Scalable.Rules = w.store, layout.DefaultRules()
 		o.Scalable.Rules.Enabled, o.KeepAliveInterval = false, 1000*time.Hour
 		if w.options != nil {

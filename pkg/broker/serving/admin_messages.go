@@ -10,16 +10,16 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/keyshared"
-	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/keyshared"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/transactions/txnbuffer"
 	"geminga/rpc/pulsarpb"
 )
 

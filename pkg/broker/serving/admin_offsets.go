@@ -4,14 +4,14 @@ import (
 	"context"
 	"errors"
 
-	"geminga/pkg/broker/lifecycle"
+	"geminga/pkg/kafkalog/offsetlog"
+	"geminga/pkg/messaging/kafkaoffset"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offsetgap"
-	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 
-var errClosedMeanwhile = lifecycle.NewTransient("the topic has just closed or moved")
+var errClosedMeanwhile = metastore.NewRetryable("the topic has just closed or moved")
 
 // OffsetRange is what Kafka's consumers can read of a partition.
 type OffsetRange struct {
@@ -20,7 +20,7 @@ type OffsetRange struct {
 	// AtTime is the first offset whose record is not older than the time that was asked for, or else End.
 	AtTime *int64 `json:"atTime,omitempty"`
 	// Gaps are the offsets that restores have left out.
-	Gaps offsetgap.List `json:"gaps,omitempty"`
+	Gaps kafkaoffset.Gaps `json:"gaps,omitempty"`
 }
 
 // OffsetRange returns that of a partition. millis is a time to look for, or nil.

@@ -11,8 +11,8 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
 )
 
 // Subscriptions administers the subscriptions of a topic without partitions, or of one partition, on its owner.

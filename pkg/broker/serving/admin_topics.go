@@ -10,14 +10,14 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/kafkareaders"
+	"geminga/pkg/kafkalog/kafkareaders"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
 )
 
 // Topics administers a topic without partitions, or one partition, on its owner.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 // ApplyPolicies has the open topics apply the records of policies that have these keys; with nil, all topics apply all.

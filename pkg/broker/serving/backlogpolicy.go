@@ -4,9 +4,9 @@ import (
 	"math"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 // retention is how long, and up to what size, acknowledged messages are kept.

@@ -5,7 +5,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 // maxBatch is the number of messages at which a batch is posted, so that no batch grows with the turn of its loop.

@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/compaction"
+	"geminga/pkg/log/managedledger"
+	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/managedledger/sharedlog"
-	"geminga/pkg/messaging/topicstats"
-	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/compaction"
+	"geminga/pkg/topics/topicstats"
+	"geminga/pkg/transactions/txnbuffer"
 )
 
 // CompactionOptions are the settings of compaction that are no policies.

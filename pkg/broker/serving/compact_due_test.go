@@ -5,11 +5,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/topics/topic"
 )
 
 func TestTimeMakesAKafkaTopicDueForCompaction(t *testing.T) {

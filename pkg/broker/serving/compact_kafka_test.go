@@ -12,13 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/topics/topic"
 )
 
 const tombstoneRetention = 30 * time.Minute

@@ -10,12 +10,12 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/schemas/schema"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
+	"geminga/pkg/topics/subscription"
 )
 
 // maxSubscriptionProperties bounds them in bytes of JSON, as they are stored with the cursor.

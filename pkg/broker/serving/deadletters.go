@@ -7,15 +7,15 @@ import (
 	"fmt"
 	"time"
 
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offsetlog"
-	"geminga/pkg/messaging/sharepartition"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/sharepartition"
+	"geminga/pkg/topics/topic"
 )
 
 // The owner of a partition sends the dead letters of its share groups, whether or not they have members. It does not give up

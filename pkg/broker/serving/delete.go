@@ -7,13 +7,13 @@ import (
 	"hash/crc32"
 	"sync/atomic"
 
-	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/log/logerror"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/topic"
 )
 
 // deletions counts how often a topic, or one of the few that share its counter, has been deleted here. With a single
@@ -58,7 +58,7 @@ func (ts *Registry) finishDelete(lt *Loaded, err error) {
 // forceDelete deletes a topic without opening it, which would fail while its ledgers do not answer. done comes on any goroutine.
 func (ts *Registry) forceDelete(name naming.TopicName, b *ownership.Bundle, done func(error)) {
 	if ts.life.Closing.Load() {
-		done(lifecycle.ErrShuttingDown)
+		done(metastore.ErrShuttingDown)
 		return
 	}
 	ts.mu.Lock()

@@ -13,18 +13,18 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/eventloop"
 	"geminga/pkg/sys/jobs"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
 

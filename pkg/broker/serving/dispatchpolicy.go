@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/ratelimit"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/sys/executor"
+	"geminga/pkg/topics/ratelimit"
+	"geminga/pkg/topics/topic"
 )
 
 // setDispatchRates puts the dispatch rates of policies into a topic's options. On the topic's executor.

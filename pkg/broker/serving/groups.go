@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/kafkareaders"
+	"geminga/pkg/kafkalog/kafkareaders"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/topic"
 )
 
 // confirmTimeout bounds the wait for the newest offsets of groups. After it, nothing is deleted until the next check.

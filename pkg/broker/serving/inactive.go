@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -129,7 +129,7 @@ func (ts *Registry) reloadFailedDeletes() {
 	for _, name := range names {
 		ts.get(name, false, func(_ *Loaded, err error) {
 			if err != nil && !errors.Is(err, catalog.ErrNoSuchTopic) && !errors.Is(err, ownership.ErrNotOwner) &&
-				!errors.Is(err, lifecycle.ErrShuttingDown) {
+				!errors.Is(err, metastore.ErrShuttingDown) {
 				ts.noteFailedDelete(name)
 			}
 		})

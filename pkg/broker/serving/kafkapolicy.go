@@ -4,9 +4,9 @@ import (
 	"math"
 	"time"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 // setKafkaOptions puts what Kafka's configs say about compaction and segments into a topic's options.

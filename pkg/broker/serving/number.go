@@ -6,17 +6,16 @@ import (
 	"fmt"
 	"time"
 
-	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/compaction"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/numbering"
-	"geminga/pkg/messaging/offsetlog"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/offsetlog"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/compaction"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
 )
 
 // A topic that has messages from before it had offsets gets them when the first of Kafka's clients asks, and serves Pulsar's
@@ -30,8 +29,8 @@ const numberingsAtOnce = 4
 
 // Why one of Kafka's clients has to wait.
 var (
-	errNumbering  = lifecycle.NewTransient("the topic's older messages are being given offsets")
-	errOldBrokers = lifecycle.NewTransient(
+	errNumbering  = metastore.NewRetryable("the topic's older messages are being given offsets")
+	errOldBrokers = metastore.NewRetryable(
 		"the topic's older messages get offsets once all brokers are upgraded and have kafkaListeners")
 )
 
@@ -82,7 +81,7 @@ func (lt *Loaded) startNumbering() error {
 
 // countOlder returns the encoded offsets of all that is stored, when the compacted ledger carries them. It blocks.
 func (lt *Loaded) countOlder(log *managedledger.ManagedLedger, nextIndex, afterGaps int64) ([]byte, error) {
-	ts, counter := lt.topics, &numbering.Counter{}
+	ts, counter := lt.topics, &offsetlog.NumberingCounter{}
 	scan := offsetlog.ScanOn(log, ts.TopicEnv.Subscriptions.For(lt.FullName))
 	if err := lt.countCompacted(log.View(), counter); err != nil {
 		return nil, err
@@ -111,7 +110,7 @@ func (lt *Loaded) countOlder(log *managedledger.ManagedLedger, nextIndex, afterG
 }
 
 // countCompacted counts the entries that only the compacted ledger still has.
-func (lt *Loaded) countCompacted(view managedledger.View, counter *numbering.Counter) error {
+func (lt *Loaded) countCompacted(view managedledger.View, counter *offsetlog.NumberingCounter) error {
 	for i, more := int64(0), true; more && !view.InLog(i); {
 		err := lt.step(func(done func(error)) {
 			view.Fetch(i, ledger.Limits{Entries: 1000, Bytes: 4 << 20}, func(entries []ledger.Entry, err error) {
@@ -135,11 +134,11 @@ func (lt *Loaded) countCompacted(view managedledger.View, counter *numbering.Cou
 
 // offsetStamper makes numbered entries carry their offsets in a compacted ledger, where no page of the log can tell them later.
 type offsetStamper struct {
-	earlier *numbering.Table // nil: all entries carry theirs
-	page    *numbering.Page
+	earlier *offsetlog.NumberingTable // nil: all entries carry theirs
+	page    *offsetlog.NumberingPage
 
 	// These are set while the topic is being numbered. Then the compacted entries have no offsets yet either.
-	counter    *numbering.Counter
+	counter    *offsetlog.NumberingCounter
 	firstInLog ledger.Position
 	trimmed    func(entry []byte) []byte // for the entries before that
 }
@@ -161,9 +160,9 @@ func (s *offsetStamper) stamp(c *compactionRun, e ledger.Entry) ([]byte, error) 
 		return e.Payload.Data, nil
 	}
 	if s.page == nil || !s.page.Has(e.Position) {
-		found := make(chan *numbering.Page, 1)
+		found := make(chan *offsetlog.NumberingPage, 1)
 		err := c.step(func(done func(error)) {
-			s.earlier.Page(e.Position, func(p *numbering.Page, err error) {
+			s.earlier.Page(e.Position, func(p *offsetlog.NumberingPage, err error) {
 				found <- p
 				done(err)
 			})

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"time"
 
+	"geminga/pkg/backups/archive"
+	"geminga/pkg/backups/offload"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/archive"
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/log/ledgerlist"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offload"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
 )

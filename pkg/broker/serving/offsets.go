@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"

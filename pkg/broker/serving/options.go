@@ -9,24 +9,23 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/broker/tiering"
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/managedledger/backlogcache"
-	"geminga/pkg/messaging/managedledger/entrycache"
-	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/log/backlogcache"
+	"geminga/pkg/log/entrycache"
+	"geminga/pkg/log/managedledger"
+	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/ratelimit"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
-	"geminga/pkg/messaging/txn"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/ratelimit"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
+	"geminga/pkg/transactions/txn"
 )
 
 // Options are the settings of the topics that a broker serves.
@@ -71,7 +70,7 @@ type DynamicOptions struct {
 
 // New starts the executors of topics and subscriptions; StopExecutors ends them.
 func New(
-	o Options, meta *metastore.Store, records *catalog.Catalog, owners *ownership.Owners, life *lifecycle.State,
+	o Options, meta *metastore.Store, records *catalog.Catalog, owners *ownership.Owners, life *metastore.Lifecycle,
 ) (*Registry, error) {
 	ledgers, err := managedledger.NewMetrics(o.MeterProvider)
 	topics, badTopics := topicstats.NewMetrics(o.MeterProvider)

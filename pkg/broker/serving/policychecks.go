@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/topics/replication"
+	"geminga/pkg/topics/subscription"
 )
 
 // Checks of producers, consumers and messages against the policies.

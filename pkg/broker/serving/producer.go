@@ -8,11 +8,11 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/schemas/schema"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/topic"
 )
 
 // ErrBadName is about the name of a subscription, producer or consumer.

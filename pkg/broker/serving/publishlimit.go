@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/messaging/ratelimit"
+	"geminga/pkg/topics/ratelimit"
 )
 
 // Rate bounds what is published per second; 0: not bounded.

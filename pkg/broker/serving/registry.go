@@ -13,18 +13,17 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/groupoffsets"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/kafkalog/groupoffsets"
+	"geminga/pkg/log/logerror"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/sharepartition"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/sharepartition"
+	"geminga/pkg/topics/topic"
 )
 
 // Registry is the map of this broker's topics: those that are opening, serving or closing.
@@ -43,7 +42,7 @@ type Registry struct {
 	opts    *Options
 	dynamic atomic.Pointer[DynamicOptions]
 	log     *slog.Logger
-	life    *lifecycle.State
+	life    *metastore.Lifecycle
 	meta    *metastore.Store
 	catalog *catalog.Catalog
 	owners  *ownership.Owners
@@ -81,7 +80,7 @@ type Registry struct {
 // perhaps inline. With create, a missing topic is created if the policies allow it.
 func (ts *Registry) get(name naming.TopicName, create bool, done func(*Loaded, error)) {
 	if ts.life.Closing.Load() {
-		done(nil, lifecycle.ErrShuttingDown)
+		done(nil, metastore.ErrShuttingDown)
 		return
 	}
 	b := ts.owners.Owned(name)

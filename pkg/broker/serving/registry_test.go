@@ -12,9 +12,9 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
@@ -127,11 +127,11 @@ func TestNoTopicOpensInAnUnloadedBundle(t *testing.T) {
 }
 
 func (s slowCommits) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
-	s.Serve(func() { s.Store.Commit(txn, done) })
+	s.Serve(func() { s.Async.Commit(txn, done) })
 }
 
 type slowCommits struct {
-	versionedkey.Store
+	metastore.Async
 	*bubble.Bottleneck
 }
 

@@ -7,16 +7,16 @@ import (
 	"slices"
 
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/replication"
+	"geminga/pkg/topics/topic"
 )
 
 // Replicators send the messages of one topic to other clusters. They end by themselves when the topic closes.

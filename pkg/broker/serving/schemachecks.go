@@ -5,8 +5,8 @@ import (
 	"crypto/sha256"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/storage/metastore"
 )
 
 // usage is called on the topic's executor.
@@ -50,7 +50,7 @@ func (lt *Loaded) checkSchema(
 			defer cancel()
 		}
 		checked, err := check(ctx)
-		if known && metastore.Retryable(err) {
+		if known && metastore.RetryableLocally(err) {
 			return nil
 		}
 		version = checked

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
 )
 
 // ScalableTopics is what a segment asks of its topic. The methods block.

@@ -6,16 +6,16 @@ import (
 	"fmt"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/schemabridge"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/sharepartition"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/txnbuffer"
+	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/sharepartition"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/transactions/txnbuffer"
 )
 
 // ShareGroups is the part of share groups that needs their configs, which Kafka's front end has. The methods block.

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 
 	"geminga/pkg/broker"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/topics/topicstats"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/txn"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/transactions/txn"
 )
 
 // EndTransaction stores a transaction's outcome for its messages in a topic or, if a subscription is named, for its

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/transactions/txn"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -5,13 +5,13 @@ import (
 	"context"
 	"time"
 
+	"geminga/pkg/backups/offload"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/kafkareaders"
+	"geminga/pkg/kafkalog/kafkareaders"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offload"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/topic"
 )
 
 // SweepRules returns the policies that a topic would have if it were opened now.

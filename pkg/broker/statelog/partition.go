@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/log/logerror"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/sys/executor"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )

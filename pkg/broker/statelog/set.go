@@ -10,18 +10,17 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/messaging/managedledger/sharedlog"
-	"geminga/pkg/messaging/managedledger/versionedkey"
+	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/jobs"
 )
 
 // Errors after which a client finds its coordinator again, and repeats the request.
 var (
-	ErrNotCoordinator = lifecycle.NewTransient("this broker is not the coordinator")
-	ErrLoading        = lifecycle.NewTransient("the coordinator is loading its log")
+	ErrNotCoordinator = metastore.NewRetryable("this broker is not the coordinator")
+	ErrLoading        = metastore.NewRetryable("the coordinator is loading its log")
 )
 
 // ErrBadEntry says that a log is damaged, or was written by a newer build.
@@ -49,7 +48,7 @@ type Machine interface {
 type Env struct {
 	Bookies sharedlog.Bookies
 	Archive sharedlog.Archive // nil: the broker has no object store
-	Store   versionedkey.Store
+	Store   metastore.Async
 	// Paused reports that nothing may be appended to the logs for the moment. It may be nil. Any goroutine.
 	Paused func() bool
 	// Acquire returns the ownership of a name that Layout.TopicOf gives, and takes it if it is free. It returns

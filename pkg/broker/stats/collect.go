@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/managedledger/backlogcache"
-	"geminga/pkg/messaging/managedledger/entrycache"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/log/backlogcache"
+	"geminga/pkg/log/entrycache"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/sys/executor"
+	"geminga/pkg/topics/topicstats"
 )
 
 const (

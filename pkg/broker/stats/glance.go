@@ -8,7 +8,7 @@ import (
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topicstats"
 )
 
 // OpenTopics calls visit with the brief stats of each topic that is open here and that keep accepts, in no order. The stats are

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/messaging/managedledger/versionedkey"
-	"geminga/pkg/messaging/schema"
 	"geminga/pkg/observe/series"
+	"geminga/pkg/schemas/schema"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 const metadataStoreName = "metadata-store"
@@ -72,13 +72,13 @@ func NewCallMeter(maxSeries int) *CallMeter {
 }
 
 // Measure returns a store whose calls are measured.
-func (m *CallMeter) Measure(store versionedkey.Store) versionedkey.Store {
+func (m *CallMeter) Measure(store metastore.Async) metastore.Async {
 	return measuredStore{store, m}
 }
 
 // measuredStore counts what the broker asks of the metadata.
 type measuredStore struct {
-	store   versionedkey.Store
+	store   metastore.Async
 	metrics *CallMeter
 }
 

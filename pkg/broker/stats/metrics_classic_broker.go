@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/observe/series"
 )
 

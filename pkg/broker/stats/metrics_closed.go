@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/kafkareaders"
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/kafkalog/kafkareaders"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/observe/series"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
 )
 
 // closedRows shows the backlogs and the storage of closed topics, from their summaries. Only the most series with the largest

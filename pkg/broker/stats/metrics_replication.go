@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/series"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
 )
 
 // replicatorRow is a topic's traffic with one other cluster.

@@ -10,15 +10,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"geminga/pkg/broker"
-	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
-	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/topicstats"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -241,7 +241,7 @@ func TestThrottlesShow(t *testing.T) {
 			`pulsar_subscription_dispatch_throttled_msg_events reason="subscription"`: 1,
 			"pulsar_subscription_dispatch_throttled_bytes_events":                     0,
 		})
-		g.OnLoop(func() { g.Link.IO.Close(lifecycle.ErrShuttingDown) })
+		g.OnLoop(func() { g.Link.IO.Close(metastore.ErrShuttingDown) })
 		brokertest.Elapse(time.Minute)
 		scrape().has(map[string]float64{now: 0, "pulsar_broker_throttled_connections": 0, limited + ` "unthrottled"`: 1})
 	})

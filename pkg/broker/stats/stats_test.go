@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
 	"geminga/rpc/pulsarpb"
 )
 

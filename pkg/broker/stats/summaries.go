@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"path"
 
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topicstats"
 )
 
 // TopicSummary is a topic in broker-stats/topics.

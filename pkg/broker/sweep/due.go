@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/kafkareaders"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/kafkalog/kafkareaders"
+	"geminga/pkg/topics/topic"
 )
 
 // due reports whether a policy has something to do in a closed topic. It only decides whether the topic is opened: what is

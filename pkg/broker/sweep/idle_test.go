@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -13,14 +13,13 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/topic"
 )
 
 const (
@@ -41,7 +40,7 @@ const (
 // something is due: it opens one, has it enforce its policies, and closes it.
 type Sweeper struct {
 	log     *slog.Logger
-	life    *lifecycle.State
+	life    *metastore.Lifecycle
 	meta    *metastore.Store
 	catalog *catalog.Catalog
 	owners  *ownership.Owners

@@ -8,8 +8,8 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/topic"
 )
 
 const day = 24 * time.Hour

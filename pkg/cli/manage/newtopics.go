@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geminga/pkg/cli/configs"
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
 	"geminga/pkg/remote/adminclient"
@@ -59,7 +58,7 @@ func (n *creation) parseFlags() (err error) {
 	if err != nil {
 		return err
 	}
-	n.configs, err = configs.Parse(n.configPairs)
+	n.configs, err = parseConfigs(n.configPairs)
 	if err != nil {
 		return err
 	}

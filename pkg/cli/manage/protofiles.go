@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/protofile"
+	"geminga/pkg/schemas/protofile"
 	"geminga/pkg/sys/textfile"
 )
 

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/schemas/schemacodec"
 	"geminga/rpc/pulsarpb"
 )
 

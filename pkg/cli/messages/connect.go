@@ -8,11 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"geminga/pkg/cli/brokers"
 	"geminga/pkg/cli/session"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/schemas/schemacodec"
 	"geminga/pkg/sys/textfile"
 	"geminga/rpc/pulsarpb"
 )
@@ -33,7 +32,7 @@ func withTopic(ctx context.Context, s *session.Session, text string, run func(co
 	if err != nil {
 		return err
 	}
-	c, err := brokers.Cluster{Session: s, Context: target.Context, Admin: s.Admin}.Connect(ctx, topic)
+	c, err := session.Brokers{Session: s, Context: target.Context, Admin: s.Admin}.Connect(ctx, topic)
 	if err != nil {
 		return err
 	}

@@ -14,9 +14,9 @@ import (
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/schemas/schemacodec"
 	"geminga/rpc/pulsarpb"
 )
 

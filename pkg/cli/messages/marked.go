@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/messaging/schemaid"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/schemas/schemacodec"
 )
 
 // decodeMarked replaces a key or a value that names a schema of the registry by its JSON.

@@ -18,8 +18,8 @@ import (
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/schemas/schemacodec"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/messaging/schemaid"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/schemas/schemacodec"
 	"geminga/pkg/sys/textfile"
 	"geminga/rpc/pulsarpb"
 )

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 
-	"geminga/pkg/cli/brokers"
 	"geminga/pkg/cli/contexts"
 	"geminga/pkg/cli/session"
 	"geminga/pkg/migration/pulsarmove"
@@ -47,7 +46,7 @@ func connect(s *session.Session, c contexts.Context) (_ *adminclient.Client, err
 }
 
 func brokersOf(s *session.Session, c contexts.Context, admin *adminclient.Client) pulsarmove.Connect {
-	return brokers.Cluster{
+	return session.Brokers{
 		Session: s, Context: c, Admin: func() (*adminclient.Client, error) { return admin, nil }, Replicator: true,
 	}.Connect
 }

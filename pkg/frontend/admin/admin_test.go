@@ -15,9 +15,9 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/topics/topicstats"
 )
 
 // noListeners leaves addresses as they are.

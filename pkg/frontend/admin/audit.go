@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"geminga/pkg/broker/scalable"
-	"geminga/pkg/broker/transactions"
+	"geminga/pkg/broker/txncoordinator"
 	"geminga/pkg/security/auth"
 )
 
@@ -20,7 +20,7 @@ func (h *handler) audited(row route) http.HandlerFunc {
 	showBody := strings.Contains(strings.ToLower(row.path), "permissions") || strings.HasSuffix(row.path, "/subscriptionAuthMode") ||
 		row.path == pathAdmin+"/tenants/{tenant}" || strings.HasPrefix(row.path, pathACLs) || row.path == pathQuotas
 	frequent := slices.Contains([]string{ // brokers make many of these calls
-		transactions.CallsPath, scalable.CallsPath, pathShareMember, pathDeadLetters + pathTopicName,
+		txncoordinator.CallsPath, scalable.CallsPath, pathShareMember, pathDeadLetters + pathTopicName,
 	}, row.path)
 	return func(w http.ResponseWriter, r *http.Request) {
 		var body bytes.Buffer

@@ -4,9 +4,10 @@ import (
 	"context"
 	"time"
 
+	"geminga/pkg/backups/backup"
+	"geminga/pkg/backups/offload"
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/access"
-	"geminga/pkg/broker/backup"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/kafkaadmin"
@@ -16,17 +17,16 @@ import (
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
-	"geminga/pkg/broker/transactions"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/broker/txncoordinator"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/schemas/schema"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/replication"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
 )
 
 // Broker is what Pulsar's routes call: the parts of a broker, with interfaces for the services that tests replace. Their errors
@@ -47,7 +47,7 @@ type Broker struct {
 	Packages     *packages.Store
 	Standalone   bool
 
-	Transactions      *transactions.Service // nil: they are off
+	Transactions      *txncoordinator.Service // nil: they are off
 	TopicTransactions TopicTransactions
 
 	Offloader Offloader
@@ -131,7 +131,7 @@ type Policies interface {
 type Schemas interface {
 	SchemaRegistry() *schema.Registry
 	ForceDeleteSchema(ctx context.Context, name naming.TopicName, isEmpty func(naming.TopicName) bool) error
-	SchemaStrategy(ctx context.Context, name naming.TopicName) (schema.Strategy, error)
+	SchemaStrategy(ctx context.Context, name naming.TopicName) (policy.SchemaStrategy, error)
 }
 
 // Catalog is catalog.Catalog.

@@ -10,9 +10,9 @@ import (
 	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/admin/browse"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/schemas/schema"
 	"geminga/pkg/storage/ledger"
 )
 

@@ -9,41 +9,41 @@ import (
 	"log/slog"
 	"net/http"
 
+	"geminga/pkg/backups/backup"
+	"geminga/pkg/backups/manifest"
+	"geminga/pkg/backups/offload"
+	"geminga/pkg/backups/restore"
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/access"
-	"geminga/pkg/broker/backup"
-	"geminga/pkg/broker/backup/manifest"
-	"geminga/pkg/broker/backup/restore"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/kafkaadmin"
-	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/packages"
 	"geminga/pkg/broker/roster"
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/broker/tiering"
-	"geminga/pkg/broker/transactions"
-	"geminga/pkg/broker/transactions/txnstate"
+	"geminga/pkg/broker/txncoordinator"
 	"geminga/pkg/frontend/admin/browse"
 	"geminga/pkg/frontend/admin/functions"
 	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offload"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/schemas/schema"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/security/origin"
 	"geminga/pkg/security/quota"
 	"geminga/pkg/security/scram"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/textfile"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/transactions/txnstate"
 )
 
 var (
@@ -144,9 +144,9 @@ var statusTable = []struct {
 	{refusal.ErrNotSupported, http.StatusNotImplemented},
 	{refusal.ErrNotAllowed, http.StatusMethodNotAllowed},
 	{refusal.ErrNotReady, http.StatusServiceUnavailable},
-	{transactions.ErrDisabled, http.StatusServiceUnavailable},
-	{transactions.ErrNoCoordinator, http.StatusNotFound},
-	{transactions.ErrBadCall, http.StatusBadRequest},
+	{txncoordinator.ErrDisabled, http.StatusServiceUnavailable},
+	{txncoordinator.ErrNoCoordinator, http.StatusNotFound},
+	{txncoordinator.ErrBadCall, http.StatusBadRequest},
 	{txnstate.ErrUnknown, http.StatusNotFound},
 	{txnstate.ErrCommitted, http.StatusConflict},
 	{kafkaadmin.ErrOff, http.StatusNotImplemented},
@@ -173,7 +173,7 @@ func statusOf(err error) int {
 	if errors.As(err, &peer) {
 		return peer.code
 	}
-	if lifecycle.Transient(err) {
+	if metastore.Retryable(err) {
 		return http.StatusServiceUnavailable
 	}
 	for _, c := range statusTable {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"geminga/pkg/broker/transactions"
+	"geminga/pkg/broker/txncoordinator"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/sys/textfile"
 )
@@ -111,7 +111,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	body := http.MaxBytesReader(w, r.Body, limit)
 	r = withBody(r, &textfile.Body{ReadCloser: body})
-	if streamed || r.URL.Path == transactions.CallsPath { // its body is binary
+	if streamed || r.URL.Path == txncoordinator.CallsPath { // its body is binary
 		r.Body = body
 	}
 	normalize(r.URL)

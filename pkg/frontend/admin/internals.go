@@ -12,8 +12,8 @@ import (
 	"geminga/pkg/frontend/admin/entryheader"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
 )
 
 func (a *topicsAPI) internalRoutes() []route {

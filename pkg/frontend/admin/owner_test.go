@@ -11,8 +11,8 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
 )
 
 // placed is a broker that serves the topics whose names say so: here, there, or nowhere yet, which this broker takes when

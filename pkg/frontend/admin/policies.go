@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/schema"
 	"geminga/pkg/security/authz"
 )
 
@@ -137,9 +136,9 @@ func clientPolicies() []policyRow {
 			field(func(p *policies) *[]string { return &p.SubscriptionTypes })},
 		{byPost("encryptionRequired").or(false), policyPath{}, "whether producers must encrypt",
 			field(func(p *policies) *bool { return &p.EncryptionRequired })},
-		{byPut("schemaCompatibilityStrategy").or(schema.Undefined), byPut("schemaCompatibilityStrategy").neverGlobal(),
+		{byPut("schemaCompatibilityStrategy").or(policy.SchemaUndefined), byPut("schemaCompatibilityStrategy").neverGlobal(),
 			"how a schema may change",
-			field(func(p *policies) *schema.Strategy { return &p.SchemaStrategy })},
+			field(func(p *policies) *policy.SchemaStrategy { return &p.SchemaStrategy })},
 		{byPut("schemaAutoUpdateCompatibilityStrategy"), policyPath{}, "the older form of `schemaCompatibilityStrategy`",
 			field(func(p *policies) *string { return &p.AutoUpdateStrategy })},
 		{byPost("isAllowAutoUpdateSchema").orApplied(), policyPath{}, "whether clients may add schemas",

@@ -6,8 +6,8 @@ import (
 	"net/url"
 
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/topic"
 )
 
 // replicationRoutes are those of single topics and subscriptions. The clusters of a namespace or a topic are a policy.

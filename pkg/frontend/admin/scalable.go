@@ -10,8 +10,8 @@ import (
 
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/frontend/admin/scalableapi"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/topics/layout"
 )
 
 const (

@@ -9,8 +9,9 @@ import (
 
 	"geminga/pkg/frontend/admin/schemajson"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/policy"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/schemas/schema"
 )
 
 // maxSchemaBody has room for the largest schema with every byte behind a backslash.
@@ -130,7 +131,7 @@ func (c schemaCall) check(ctx context.Context) error {
 	return c.answer(http.StatusAccepted, map[string]any{"compatibility": true, "schemaCompatibilityStrategy": strategy}, err)
 }
 
-func (c schemaCall) proposal(ctx context.Context) (s schema.Schema, strategy schema.Strategy, err error) {
+func (c schemaCall) proposal(ctx context.Context) (s schema.Schema, strategy policy.SchemaStrategy, err error) {
 	if s, err = schemajson.Read(c.r.Body); err == nil {
 		strategy, err = c.broker.SchemaStrategy(ctx, c.topic)
 	}

@@ -9,7 +9,8 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/policy"
+	"geminga/pkg/schemas/schema"
 	"geminga/pkg/testkit/bookietest"
 )
 
@@ -19,11 +20,11 @@ type registryBroker struct {
 
 func (b *registryBroker) SchemaRegistry() *schema.Registry { return b.registry }
 
-func (b *registryBroker) SchemaStrategy(_ context.Context, name naming.TopicName) (schema.Strategy, error) {
+func (b *registryBroker) SchemaStrategy(_ context.Context, name naming.TopicName) (policy.SchemaStrategy, error) {
 	if name.Namespace != "default" {
 		return "", catalog.ErrNoNamespace
 	}
-	return schema.Full, nil
+	return policy.SchemaFull, nil
 }
 
 func (b *registryBroker) ForceDeleteSchema(ctx context.Context, name naming.TopicName, _ func(naming.TopicName) bool) error {

@@ -12,8 +12,8 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/topics/topicstats"
 )
 
 // statsAtOnce is how many partitions are asked at a time.

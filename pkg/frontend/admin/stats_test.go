@@ -10,7 +10,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topicstats"
 )
 
 // halves has a topic "p" of 40 partitions, of which the last has never been used and the odd ones are elsewhere.

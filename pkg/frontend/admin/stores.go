@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"net/http"
 
-	"geminga/pkg/broker/backup"
-	"geminga/pkg/broker/backup/restore"
+	"geminga/pkg/backups/backup"
+	"geminga/pkg/backups/restore"
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/broker/tiering"
 	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"geminga/pkg/broker/backup"
-	"geminga/pkg/broker/tiering"
+	"geminga/pkg/backups/backup"
+	"geminga/pkg/backups/objectstore"
+	"geminga/pkg/backups/offload"
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/frontend/admin/overview"
-	"geminga/pkg/messaging/offload"
-	"geminga/pkg/messaging/topicstats"
-	"geminga/pkg/storage/objectstore"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/storetest"
+	"geminga/pkg/topics/topicstats"
 )
 
 // TestEveryRouteAsEveryRole calls these routes as each role.

@@ -12,7 +12,7 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/sharepartition"
+	"geminga/pkg/topics/sharepartition"
 )
 
 // TopicAdmin makes changes that involve the owners of a topic's partitions, for the front ends of other protocols. It checks no

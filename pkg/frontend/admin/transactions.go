@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/transactions"
-	"geminga/pkg/broker/transactions/txnstate"
+	"geminga/pkg/broker/txncoordinator"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/transactions/txn"
+	"geminga/pkg/transactions/txnstate"
 )
 
 const (
@@ -33,7 +33,7 @@ type transactionsAPI struct {
 	on      *adapter
 	owners  *forwarder
 	guard   *guard
-	service *transactions.Service // nil: transactions are off
+	service *txncoordinator.Service // nil: transactions are off
 	topics  TopicTransactions
 }
 
@@ -65,7 +65,7 @@ func (a *transactionsAPI) transactionRoutes() []route {
 			a.enabled(a.serveList),
 		},
 		{
-			"POST", transactions.CallsPath, superuser, "how brokers verify and end transactions (not in Pulsar)",
+			"POST", txncoordinator.CallsPath, superuser, "how brokers verify and end transactions (not in Pulsar)",
 			a.enabled(a.service.ServeCalls),
 		},
 	}, a.participantRoutes()...)
@@ -74,7 +74,7 @@ func (a *transactionsAPI) transactionRoutes() []route {
 func (a *transactionsAPI) enabled(serve func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
 	return a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
 		if a.service == nil {
-			return transactions.ErrDisabled
+			return txncoordinator.ErrDisabled
 		}
 		return serve(w, r)
 	})
@@ -95,7 +95,7 @@ func txnIDOf(r *http.Request) (id txn.ID, _ error) {
 func coordinatorNumber(text string) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 || n >= txnstate.Coordinators {
-		return 0, transactions.ErrNoCoordinator
+		return 0, txncoordinator.ErrNoCoordinator
 	}
 	return n, nil
 }
@@ -174,7 +174,7 @@ func (q perCoordinator[T]) gather(ctx context.Context, a *transactionsAPI) (map[
 
 func (a *transactionsAPI) serveCount(w http.ResponseWriter, r *http.Request) error {
 	if a.service == nil { // after 404 a client gives up at once
-		return fmt.Errorf("%w: %w", catalog.ErrNoSuchTopic, transactions.ErrDisabled)
+		return fmt.Errorf("%w: %w", catalog.ErrNoSuchTopic, txncoordinator.ErrDisabled)
 	}
 	n, err := a.service.Count(r.Context())
 	return reply(w, partitionsAnswer{Partitions: n}, err)

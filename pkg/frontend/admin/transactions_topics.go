@@ -8,15 +8,15 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/broker/transactions"
-	"geminga/pkg/broker/transactions/txnstate"
+	"geminga/pkg/broker/txncoordinator"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/transactions/txn"
+	"geminga/pkg/transactions/txnstate"
 )
 
 // TopicTransactions is a part of serving.Registry.
@@ -53,7 +53,7 @@ func (a *transactionsAPI) participantRoutes() []route {
 func (a *transactionsAPI) ofTopic(show func(*topic.TransactionStats, *http.Request) (any, error)) http.HandlerFunc {
 	return a.on.partition(func(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 		if a.service == nil {
-			return transactions.ErrDisabled
+			return txncoordinator.ErrDisabled
 		}
 		st, err := a.topics.TransactionStats(r.Context(), name)
 		if err != nil {

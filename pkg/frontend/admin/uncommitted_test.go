@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/transactions/txn"
 )
 
 func TestBrowseAndPeekShowOnlyWhatIsCommitted(t *testing.T) {

@@ -6,14 +6,14 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/offsetlog"
+	"geminga/pkg/log/logerror"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/schemas/schema"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/topics/topic"
 )
 
 // Kafka's error codes.

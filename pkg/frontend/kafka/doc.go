@@ -16,7 +16,7 @@
 //	client      who asks, and what it may see               client.go, permissions.go, topics.go, groups.go
 //
 // The requests of groups only translate names and check permissions (groups.go). Package coordinator runs and stores the groups,
-// package group has their rules, and broker/groupoffsets brings their offsets to the topics. Likewise the requests of
+// package group has their rules, and kafkalog/groupoffsets brings their offsets to the topics. Likewise the requests of
 // transactions (transactions.go) only lead to the coordinator that Pulsar's clients use too. Package sharing serves share
 // groups, and package fetchsession remembers the partitions that a connection fetches.
 //

@@ -10,12 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/frontend/kafka/fetchsession"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/offsetlog"
-	"geminga/pkg/messaging/txnbuffer"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/security/quota"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/transactions/txnbuffer"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/kafkalog/offsetlog"
 )
 
 // storePatience is how long a Fetch that has other things to do waits for object stores in all. A read that takes longer goes on

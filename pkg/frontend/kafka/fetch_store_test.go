@@ -7,12 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/broker/tiering"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
 	"geminga/pkg/testkit/storetest"
+	"geminga/pkg/topics/topicstats"
 )
 
 func TestAStoreThatHangsHoldsUpOnlyOldRecords(t *testing.T) {

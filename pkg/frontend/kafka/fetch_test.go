@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/ratelimit"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/topics/ratelimit"
 )
 
 func TestFetchWaitsForAnyPartition(t *testing.T) {

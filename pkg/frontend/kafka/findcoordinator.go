@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/broker/transactions"
+	"geminga/pkg/broker/txncoordinator"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/security/authz"
@@ -40,7 +40,7 @@ func handleFindCoordinator(ctx context.Context, c *client, req *kmsg.FindCoordin
 	case transactionKey:
 		if c.front.core.Transactions != nil {
 			resp.Coordinators = findCoordinators(ctx, c, keys, func(id string) string {
-				return transactions.TopicOf(transactions.CoordinatorOf(id))
+				return txncoordinator.TopicOf(txncoordinator.CoordinatorOf(id))
 			})
 			refuseKeys(ctx, c, resp.Coordinators, authz.DescribeTransactionalID, codeTransactionalIDDenied)
 			break

@@ -16,8 +16,8 @@ import (
 	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/sharing"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/offsetlog"
 )
 
 // Frontend speaks Kafka's protocol.

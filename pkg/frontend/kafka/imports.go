@@ -6,17 +6,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 
 // importGrowth is how many times its size a stretch may take when its compacted batches are split.
 const importGrowth = 4
 
-var errNotAllImport = lifecycle.NewTransient("not all brokers are of a version that can take a copy from Kafka")
+var errNotAllImport = metastore.NewRetryable("not all brokers are of a version that can take a copy from Kafka")
 
 // isImport reports that a Produce is one of geminga migrate. See package kafkaimport.
 func isImport(h header, r reader) bool {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/kafkaimport"
-	"geminga/pkg/messaging/txn"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/transactions/txn"
 	"geminga/rpc/pulsarpb"
 )
 

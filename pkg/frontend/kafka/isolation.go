@@ -5,12 +5,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/transactions/txnbuffer"
 )
 
 // readCommitted is the isolation level at which a partition ends at its last stable offset.

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/topics/topicstats"
+	"geminga/pkg/transactions/txn"
 )
 
 const partitionName = "persistent://public/default/t-partition-0"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
 )

@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"geminga/pkg/broker"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -23,7 +22,7 @@ import (
 // meetingTime is how long after its start a broker may lack the records of others that gossip already knows.
 const meetingTime = 5 * time.Second
 
-var errNotAllListen = lifecycle.NewTransient("not all brokers are known to have kafkaListeners")
+var errNotAllListen = metastore.NewRetryable("not all brokers are known to have kafkaListeners")
 
 // nodeRecord is the value of a broker's key below metadata.KafkaNodesPrefix.
 type nodeRecord struct {

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/quota"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
+	"geminga/pkg/topics/topic"
 )
 
 // maxProducePartitions bounds the partitions of one request, and so the size of its answer.

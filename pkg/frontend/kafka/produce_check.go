@@ -7,14 +7,14 @@ import (
 	"math"
 	"sync"
 
-	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/kafka/topicconfig"
-	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
+	"geminga/pkg/topics/topic"
 )
 
 // inflateOnLoop is how many bytes of one request the loop inflates itself, which takes about a millisecond. The rest of a larger

@@ -5,10 +5,10 @@ import (
 	"context"
 	"time"
 
-	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/frontend/kafka/fetchsession"
-	"geminga/pkg/messaging/kafkareaders"
-	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/kafkalog/kafkareaders"
+	"geminga/pkg/kafkalog/offsetlog"
+	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
 )

@@ -8,10 +8,10 @@ import (
 
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/topics/topic"
 )
 
 // sender is the producer that a connection has on one partition. All of the client's producer ids share it.

@@ -12,13 +12,13 @@ import (
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/frontend/kafka/sharing"
-	"geminga/pkg/messaging/kafkareaders"
-	"geminga/pkg/messaging/offsetlog"
-	"geminga/pkg/messaging/txnbuffer"
+	"geminga/pkg/kafkalog/kafkareaders"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/security/quota"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/transactions/txnbuffer"
 )
 
 // Package sharing serves the requests of share groups. This file joins it to a connection.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/broker/tiering"
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"

@@ -10,11 +10,11 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
 

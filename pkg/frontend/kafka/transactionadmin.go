@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/transactions/txnstate"
 )
 
 // stateNames are Kafka's names of the statuses, and then of those that only Kafka has.

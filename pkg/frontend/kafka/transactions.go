@@ -12,12 +12,12 @@ import (
 
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/statelog"
-	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/transactions/txn"
+	"geminga/pkg/transactions/txnstate"
 )
 
 // Codes of the requests of transactions.

@@ -1,6 +1,6 @@
 package pulsar
 
-import "geminga/pkg/messaging/schemacodec"
+import "geminga/pkg/schemas/schemacodec"
 
 // avroDecoder says how the client reads a value of another schema than its own.
 func (c *conn) avroDecoder() schemacodec.Decoder {

@@ -4,10 +4,10 @@ import (
 	"sync"
 
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/transactions/txn"
 	"geminga/rpc/pulsarpb"
 )
 

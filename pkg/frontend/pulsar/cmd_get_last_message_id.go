@@ -3,9 +3,9 @@ package pulsar
 import (
 	"google.golang.org/protobuf/proto"
 
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -9,8 +9,8 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -21,7 +21,7 @@ import (
 //     gets producer_ready=false at once, and true later. One that cannot get access is ProducerFenced.
 //   - A name in use is ProducerBusy, unless the old producer is the same client's (lower epoch) or its connection is dead.
 //   - A repeated request for a registered id gets the same answer; while the first is under way, ServiceNotReady.
-//   - A connection that was told the wrong limit of message size for its producer is closed: see package peerclients.
+//   - A connection that was told the wrong limit of message size for its producer is closed: see replicator.PeerClients.
 func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.Producer
 	id := req.GetProducerId()

@@ -5,8 +5,8 @@ import (
 	"context"
 
 	"geminga/pkg/broker/scalable"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/topics/layout"
 	"geminga/rpc/pulsarpb"
 )
 

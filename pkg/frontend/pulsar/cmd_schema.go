@@ -14,8 +14,8 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/schemaid"
+	"geminga/pkg/schemas/schema"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/keyshared"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/keyshared"
+	"geminga/pkg/topics/subscription"
 	"geminga/rpc/pulsarpb"
 )
 

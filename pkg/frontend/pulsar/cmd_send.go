@@ -8,10 +8,10 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/transactions/txn"
 	"geminga/rpc/pulsarpb"
 )
 

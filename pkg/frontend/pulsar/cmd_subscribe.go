@@ -5,10 +5,10 @@ import (
 
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/keyshared"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/keyshared"
+	"geminga/pkg/topics/subscription"
 	"geminga/rpc/pulsarpb"
 )
 

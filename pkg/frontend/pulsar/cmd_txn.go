@@ -8,12 +8,12 @@ import (
 
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/statelog"
-	"geminga/pkg/broker/transactions"
-	"geminga/pkg/broker/transactions/txnstate"
+	"geminga/pkg/broker/txncoordinator"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/transactions/txn"
+	"geminga/pkg/transactions/txnstate"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -37,7 +37,7 @@ var txnCodes = []errorCode{
 	{txnstate.ErrUnknown, pulsarpb.ServerError_TransactionNotFound},
 	{txnstate.ErrAborted, pulsarpb.ServerError_TransactionNotFound},
 	{txnstate.ErrOtherRole, pulsarpb.ServerError_TransactionNotFound},
-	{transactions.ErrNoCoordinator, pulsarpb.ServerError_TransactionNotFound},
+	{txncoordinator.ErrNoCoordinator, pulsarpb.ServerError_TransactionNotFound},
 	{txnstate.ErrCommitted, pulsarpb.ServerError_InvalidTxnStatus},
 	{txnstate.ErrDuplicate, pulsarpb.ServerError_TransactionConflict},
 	{txnstate.ErrLimit, pulsarpb.ServerError_NotAllowedError},

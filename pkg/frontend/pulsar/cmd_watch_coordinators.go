@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/broker/transactions/txnstate"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/transactions/txnstate"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/storage/metastore"
 	"geminga/rpc/pulsarpb"
 )
 

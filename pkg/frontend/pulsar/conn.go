@@ -10,9 +10,9 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/txn"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/sys/eventloop"
+	"geminga/pkg/transactions/txn"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/topics/subscription"
 	"geminga/rpc/pulsarpb"
 )
 

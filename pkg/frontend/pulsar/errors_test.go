@@ -7,14 +7,13 @@ import (
 	"testing"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -22,7 +21,7 @@ import (
 func TestTransientTexts(t *testing.T) {
 	table := errorTable{errorCodes(), fatalWords()}
 	for _, err := range []error{
-		ownership.ErrNotOwner, metastore.ErrNoOwner, metastore.ErrUnreachable, lifecycle.ErrShuttingDown, errRequestPending,
+		ownership.ErrNotOwner, metastore.ErrNoOwner, metastore.ErrUnreachable, metastore.ErrShuttingDown, errRequestPending,
 		ownership.ErrMoved, refusal.ErrNotReady, refusal.ErrConsumerClosed,
 		ledger.ErrUnknown, ledger.ErrNoBookies, metadata.ErrBadVersion, context.DeadlineExceeded,
 		fmt.Errorf("persistent://a/b/ConsumerBusy-TopicNotFound: %w", refusal.ErrNotReady),

@@ -15,13 +15,12 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/broker/peerclients"
+	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/broker/transactions"
+	"geminga/pkg/broker/txncoordinator"
+	"geminga/pkg/storage/metastore"
 )
 
 // Options are the settings that only Pulsar's protocol has. The names follow broker.conf.
@@ -48,7 +47,7 @@ type Frontend struct {
 	own  Options
 	opts *broker.Options
 	log  *slog.Logger
-	life *lifecycle.State
+	life *metastore.Lifecycle
 
 	catalog   *catalog.Catalog
 	listeners *ownership.Listeners
@@ -57,8 +56,8 @@ type Frontend struct {
 	ingress   *ingress.Server
 	metadata  *metastore.Store
 
-	transactions *transactions.Service // nil: they are off
-	peerClients  *peerclients.Table
+	transactions *txncoordinator.Service // nil: they are off
+	peerClients  *replicator.PeerClients
 	scalable     *scalable.Service
 	coordinators lastCoordinators
 

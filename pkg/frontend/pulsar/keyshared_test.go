@@ -5,9 +5,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
 

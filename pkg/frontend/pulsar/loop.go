@@ -6,11 +6,11 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
+	"geminga/pkg/topics/replication"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -3,8 +3,8 @@ package pulsar
 import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/replication"
+	"geminga/pkg/topics/topic"
 )
 
 // bySource gives a replicator's message the numbers that its receipt must have if both sides deduplicate by position: the entry's

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 
-	"geminga/pkg/broker/peerclients"
+	"geminga/pkg/broker/replicator"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
 )
 
-// Package peerclients says why a Pulsar's replicator is told another size than clients, and how it is recognized.
+// replicator/peerclients.go says why a Pulsar's replicator is told another size than clients, and how it is recognized.
 const (
 	// replicatorMessageSize is announced, so that the replicator drops nothing. An entry that is too large here stops its topic.
 	replicatorMessageSize = 1 << 30
@@ -21,13 +21,13 @@ var errOtherSize = errors.New("the client must connect again to learn its limit 
 
 // sizeLimit is what a connection has been told.
 type sizeLimit struct {
-	key          peerclients.Key
+	key          replicator.PeerKey
 	ofReplicator bool
 }
 
 // chooseMessageSize returns the size that CONNECTED announces.
 func (c *conn) chooseMessageSize() int {
-	key := peerclients.KeyOf(c.Remote, cmp.Or(c.identity.Original, c.identity.Role), c.clientVersion)
+	key := replicator.PeerKeyOf(c.Remote, cmp.Or(c.identity.Original, c.identity.Role), c.clientVersion)
 	c.limit = sizeLimit{key, key != "" && c.server.peerClients.Guess(key)}
 	if c.limit.ofReplicator {
 		return replicatorMessageSize

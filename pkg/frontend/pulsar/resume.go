@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/sys/executor"
+	"geminga/pkg/topics/subscription"
 )
 
 // resumeAtOnce is how many consumers are resumed before the connection's room is looked at again. Of thousands that were

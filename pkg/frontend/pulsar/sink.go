@@ -3,8 +3,8 @@ package pulsar
 import (
 	"sync/atomic"
 
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
 

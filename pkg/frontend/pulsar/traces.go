@@ -12,9 +12,9 @@ import (
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/tracing"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/topic"
 )
 
 // maxTracedPerEntry is the clients' default size of a batch. It bounds how long one entry can occupy its loop.

@@ -12,10 +12,10 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/subscription"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/tracing"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/topics/subscription"
+	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
 

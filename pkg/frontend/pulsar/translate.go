@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/broker/schemabridge"
-	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metastore"
 	"geminga/rpc/pulsarpb"
 )
 

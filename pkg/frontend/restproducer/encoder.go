@@ -9,12 +9,12 @@ import (
 	"fmt"
 	"strings"
 
-	"geminga/pkg/broker/gateway"
+	"geminga/pkg/frontend/gateway"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/messaging/schemaid"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/schemacodec"
 	"geminga/rpc/pulsarpb"
 )
 

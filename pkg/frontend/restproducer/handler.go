@@ -14,7 +14,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
-	"geminga/pkg/broker/gateway"
+	"geminga/pkg/frontend/gateway"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/remote/client"

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"geminga/pkg/broker/gateway"
+	"geminga/pkg/frontend/gateway"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/sys/textfile"
 )

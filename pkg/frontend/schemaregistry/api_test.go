@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"geminga/pkg/broker/subjects"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/ledger"

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"geminga/pkg/broker/subjects"
+	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/textfile"

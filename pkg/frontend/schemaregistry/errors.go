@@ -3,8 +3,8 @@ package schemaregistry
 import (
 	"errors"
 
-	"geminga/pkg/broker/subjects"
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/security/origin"

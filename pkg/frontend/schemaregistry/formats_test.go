@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	"geminga/pkg/broker/subjects"
-	"geminga/pkg/messaging/protofile"
+	"geminga/pkg/schemas/protofile"
+	"geminga/pkg/schemas/subjects"
 )
 
 func TestCompatibility(t *testing.T) {

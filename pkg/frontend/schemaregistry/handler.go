@@ -11,12 +11,12 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"geminga/pkg/broker/metastore"
-	"geminga/pkg/broker/schemabridge"
-	"geminga/pkg/broker/subjects"
+	"geminga/pkg/schemas/schemabridge"
+	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/security/origin"
+	"geminga/pkg/storage/metastore"
 )
 
 // Authorizer is the catalog's.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/broker/subjects"
+	"geminga/pkg/schemas/subjects"
 )
 
 // subjectPrefix removes the marks of all contexts and of the default one.

@@ -8,7 +8,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
-	"geminga/pkg/broker/subjects"
+	"geminga/pkg/schemas/subjects"
 )
 
 type metrics struct{ requests metric.Int64Counter }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"geminga/pkg/broker/subjects"
 	"geminga/pkg/messaging/schemaid"
+	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/security/authz"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"strings"
 
-	"geminga/pkg/broker/subjects"
+	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/security/authz"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"geminga/pkg/broker/subjects"
+	"geminga/pkg/schemas/subjects"
 )
 
 type config struct {

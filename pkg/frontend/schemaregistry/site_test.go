@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"geminga/pkg/broker/schemabridge"
-	"geminga/pkg/broker/subjects"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/schemas/schemabridge"
+	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 )

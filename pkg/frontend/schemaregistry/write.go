@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"geminga/pkg/broker/subjects"
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/security/authz"
 )
 

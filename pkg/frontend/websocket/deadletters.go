@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"geminga/pkg/broker/gateway"
+	"geminga/pkg/frontend/gateway"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/broker/gateway"
+	"geminga/pkg/frontend/gateway"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/security/authz"

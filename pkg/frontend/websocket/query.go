@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"geminga/pkg/broker/gateway"
+	"geminga/pkg/frontend/gateway"
 )
 
 // query reads parameters, and keeps the first fault. Like Pulsar, it ignores those that it does not know.

@@ -15,7 +15,7 @@ import (
 	ws "github.com/coder/websocket"
 	"go.opentelemetry.io/otel/metric"
 
-	"geminga/pkg/broker/gateway"
+	"geminga/pkg/frontend/gateway"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"

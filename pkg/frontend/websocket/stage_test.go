@@ -13,9 +13,9 @@ import (
 
 	ws "github.com/coder/websocket"
 
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/gatewaytest"
+	"geminga/pkg/topics/topicstats"
 )
 
 // stage adds a server, whose sockets are pipes. They have no buffers, so a peer that does not read stops the writer at once.

@@ -7,8 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"geminga/pkg/messaging/schema"
 )
 
 // Why policies are refused. Pulsar answers the first with status 400, and the others with 412.
@@ -52,7 +50,7 @@ const MaxPartitions = 10_000
 
 // Check reports the first fault of what one level of a cluster sets.
 func (p *Policies) Check(cluster string) error {
-	_, noStrategy := schema.ParseStrategy(string(cmp.Or(p.SchemaStrategy, schema.Undefined)))
+	_, noStrategy := ParseSchemaStrategy(string(cmp.Or(p.SchemaStrategy, SchemaUndefined)))
 	count := func(n *int32, name string) error { return atLeast(n, 0, name+" must be 0 or more") }
 	return cmp.Or(
 		refuseIf(noStrategy != nil, ErrMalformed, "%v", noStrategy),

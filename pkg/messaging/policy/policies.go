@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
-
-	"geminga/pkg/messaging/schema"
 )
 
 // Policies are what one level sets. A zero field is not set. The names in JSON are those of a namespace's policies in
@@ -44,7 +42,7 @@ type Policies struct {
 	SubscriptionTypes        []string                  `json:"subscription_types_enabled,omitempty"`
 	EncryptionRequired       bool                      `json:"encryption_required,omitempty"`
 
-	SchemaStrategy schema.Strategy `json:"schema_compatibility_strategy,omitempty"`
+	SchemaStrategy SchemaStrategy `json:"schema_compatibility_strategy,omitempty"`
 	// AutoUpdateStrategy is the older form of SchemaStrategy, and counts where that is not set.
 	AutoUpdateStrategy string `json:"schema_auto_update_compatibility_strategy,omitempty"`
 	AutoUpdateSchema   *bool  `json:"is_allow_auto_update_schema,omitempty"`
@@ -99,7 +97,7 @@ func Decode(object []byte) (p Policies, err error) {
 			return p, fmt.Errorf("%w: %w", ErrMalformed, err)
 		}
 	}
-	if p.SchemaStrategy == schema.Undefined {
+	if p.SchemaStrategy == SchemaUndefined {
 		p.SchemaStrategy = ""
 	}
 	return p, nil
@@ -130,11 +128,11 @@ func (p Policies) Over(below Policies) Policies {
 	return p
 }
 
-var autoUpdateStrategyNames = map[string]schema.Strategy{
-	"AutoUpdateDisabled": schema.AlwaysIncompatible, "AlwaysCompatible": schema.AlwaysCompatible,
-	"Backward": schema.Backward, "BackwardTransitive": schema.BackwardTransitive,
-	"Forward": schema.Forward, "ForwardTransitive": schema.ForwardTransitive,
-	"Full": schema.Full, "FullTransitive": schema.FullTransitive,
+var autoUpdateStrategyNames = map[string]SchemaStrategy{
+	"AutoUpdateDisabled": SchemaAlwaysIncompatible, "AlwaysCompatible": SchemaAlwaysCompatible,
+	"Backward": SchemaBackward, "BackwardTransitive": SchemaBackwardTransitive,
+	"Forward": SchemaForward, "ForwardTransitive": SchemaForwardTransitive,
+	"Full": SchemaFull, "FullTransitive": SchemaFullTransitive,
 }
 
 // unset is what Pulsar shows of a namespace that sets nothing. Its clients expect these fields.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 )
 
 // ErrUnreachable says that a request has got no answer.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/kafkaimport"
 )
 
 // FetchBytes is about the most that one call of Fetch returns.

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"geminga/pkg/security/certs"
-	"geminga/pkg/security/javastore"
 	"geminga/pkg/sys/textfile"
 )
 
@@ -91,7 +90,9 @@ func (p Properties) registry(c *Config) (err error) {
 func (p Properties) tls(prefix string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	trusted, err := p.pem(prefix, []string{"truststore.certificates", "ca.pem"}, []string{"truststore.location", "ca.location"},
-		func(store []byte) ([]byte, error) { return javastore.Trust(store, p[prefix+"truststore.password"]) })
+		func(store []byte) ([]byte, error) {
+			return certs.TruststoreCertificates(store, p[prefix+"truststore.password"])
+		})
 	if err == nil && trusted != nil {
 		var cas []*x509.Certificate
 		cas, err = certs.ParseCertificates(trusted)
@@ -103,7 +104,7 @@ func (p Properties) tls(prefix string) (*tls.Config, error) {
 	password := p[prefix+"keystore.password"]
 	own, err := p.pem(prefix, []string{"keystore.key", "keystore.certificate.chain", "key.pem", "certificate.pem"},
 		[]string{"keystore.location", "key.location", "certificate.location"}, func(store []byte) ([]byte, error) {
-			return javastore.Pair(store, password, cmp.Or(p[prefix+"key.password"], password))
+			return certs.KeystorePair(store, password, cmp.Or(p[prefix+"key.password"], password))
 		})
 	if err == nil && own != nil {
 		config.Certificates = make([]tls.Certificate, 1)

@@ -6,8 +6,8 @@ import (
 	"crypto/sha256"
 	"math"
 
-	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/kafkaimport"
 )
 
 // The kinds of faults.

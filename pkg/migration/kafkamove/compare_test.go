@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/testkit/kafkatest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/migration"
 	"geminga/pkg/migration/kafkaclient"
 )

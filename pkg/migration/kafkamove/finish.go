@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/migration"
 	"geminga/pkg/migration/kafkaclient"
 )

@@ -3,7 +3,7 @@ package kafkamove
 import (
 	"testing"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/migration/kafkaclient"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/migration"
 	"geminga/pkg/migration/registrycopy"
 )

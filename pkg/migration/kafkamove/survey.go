@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/migration"
 	"geminga/pkg/migration/kafkaclient"
 	"geminga/pkg/migration/registrycopy"

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/migration"
 	"geminga/pkg/migration/kafkaclient"
 )

@@ -12,7 +12,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/remote/entrycopy"
+	"geminga/pkg/topics/entrycopy"
 )
 
 // Pulsar's replicators send a topic's log, and not the older entries that only its compacted ledger has kept: here "the keys".

@@ -9,7 +9,7 @@ import (
 
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/remote/entrycopy"
+	"geminga/pkg/topics/entrycopy"
 )
 
 // sender writes entries to a partition on Geminga as Pulsar's replicator would, with their positions on Pulsar. So Geminga drops

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"geminga/pkg/remote/client"
-	"geminga/pkg/remote/entrycopy"
+	"geminga/pkg/topics/entrycopy"
 )
 
 // Entry is one that a reader gets.

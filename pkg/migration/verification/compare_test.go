@@ -15,7 +15,7 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/remote/entrycopy"
+	"geminga/pkg/topics/entrycopy"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
-	"geminga/pkg/remote/entrycopy"
+	"geminga/pkg/topics/entrycopy"
 )
 
 // Position names an entry of a log.

@@ -15,20 +15,20 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
+	"geminga/pkg/backups/tiering"
 	"geminga/pkg/broker"
-	"geminga/pkg/broker/gateway"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/roster"
-	"geminga/pkg/broker/schemabridge"
 	"geminga/pkg/broker/stats"
-	"geminga/pkg/broker/tiering"
-	"geminga/pkg/broker/transactions"
+	"geminga/pkg/broker/txncoordinator"
+	"geminga/pkg/frontend/gateway"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/frontend/restproducer"
 	"geminga/pkg/frontend/schemaregistry"
 	"geminga/pkg/frontend/websocket"
-	"geminga/pkg/messaging/schema"
 	"geminga/pkg/observe/series"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/security/certs"
 	"geminga/pkg/storage/bookie"
 	"geminga/pkg/storage/bookieclient"
@@ -105,7 +105,7 @@ func brokerFamilies(t *testing.T, o stats.MetricsOptions, p metric.MeterProvider
 	client := bookies.Client()
 	s, err := broker.Open(t.Context(), broker.Options{
 		Bookies: client, Store: client, Watch: client.Watch, LastEntry: client.LastEntry,
-		Metrics: o, MeterProvider: p, Transactions: transactions.Options{Enabled: true},
+		Metrics: o, MeterProvider: p, Transactions: txncoordinator.Options{Enabled: true},
 		Tiering: tiering.Options{Stores: []tiering.Store{{Name: "memory", Store: &storetest.Store{}}}},
 	}, pulsar.New(pulsar.Options{ListenAddress: "127.0.0.1:0"}))
 	succeeds(t, err)

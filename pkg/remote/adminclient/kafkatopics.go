@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"net/url"
 
+	"geminga/pkg/messaging/kafkaoffset"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offsetgap"
 )
 
 // CreateKafkaTopic makes a topic as a Kafka client would, and returns it. Without partitions it gets the broker's default number.
@@ -54,7 +54,7 @@ type OffsetRange struct {
 	Start     int64 `json:"start"` // the first offset
 	End       int64 `json:"end"`   // the offset that the next message will get
 	// Gaps are the offsets that restores have left out.
-	Gaps offsetgap.List `json:"gaps,omitempty"`
+	Gaps kafkaoffset.Gaps `json:"gaps,omitempty"`
 }
 
 // OffsetRanges returns that of each partition. A topic without partitions is partition 0.

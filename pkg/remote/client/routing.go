@@ -6,7 +6,7 @@ import (
 	"math"
 	"unicode/utf16"
 
-	"geminga/pkg/sys/murmur3"
+	"geminga/pkg/messaging/entryformat"
 )
 
 // Hash maps a key to a number that is not negative. The partition of the key is that number modulo the partitions.
@@ -22,7 +22,7 @@ func JavaStringHash(key string) int32 {
 }
 
 // Murmur3Hash is what Pulsar's clients call Murmur3_32Hash.
-func Murmur3Hash(key string) int32 { return int32(murmur3.Sum32([]byte(key)) & math.MaxInt32) }
+func Murmur3Hash(key string) int32 { return int32(entryformat.Murmur3([]byte(key)) & math.MaxInt32) }
 
 // routingKey is the key of a message.
 type routingKey struct {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"geminga/pkg/security/certs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // Options configures an Endpoint.
@@ -87,13 +87,13 @@ func (e *Endpoint) verify(chain []*x509.Certificate, host string) (err error) {
 
 // closeUntrusted spreads the closing over an interval, so that a leader does not lose all its followers at the same moment.
 func (e *Endpoint) closeUntrusted(ctx context.Context, interval time.Duration) {
-	for lifetime.Pause(ctx, interval) == nil {
+	for jobs.Pause(ctx, interval) == nil {
 		untrusted := e.untrusted()
 		for c, err := range untrusted {
 			e.opts.Logger.Info("closing a connection whose certificate is no longer trusted",
 				"peer", c.RemoteAddr().String(), "name", c.chain[0].Subject.CommonName, "reason", err)
 			_ = c.Close()
-			_ = lifetime.Pause(ctx, interval/time.Duration(len(untrusted)))
+			_ = jobs.Pause(ctx, interval/time.Duration(len(untrusted)))
 		}
 	}
 }

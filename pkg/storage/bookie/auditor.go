@@ -15,7 +15,7 @@ import (
 	"geminga/pkg/storage/bookie/replica"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // auditor runs on the metadata leader, and is named after BookKeeper's. It probes the bookies, and writes the records that create
@@ -30,11 +30,11 @@ type auditor struct {
 	census placement.Census // owned by run
 }
 
-func (a *auditor) wakeUp() { lifetime.Signal(a.wake) }
+func (a *auditor) wakeUp() { jobs.Signal(a.wake) }
 
 func (a *auditor) run(ctx context.Context) {
 	var notBefore time.Time
-	for range lifetime.Ticks(ctx, a.Opts.ProbeInterval, a.wake) {
+	for range jobs.Ticks(ctx, a.Opts.ProbeInterval, a.wake) {
 		g := a.meta()
 		if g == nil || !g.IsReady() {
 			a.census = placement.Census{}

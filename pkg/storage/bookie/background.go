@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/storage/bookie/raftnode"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // followMetadata registers this bookie, then follows the records of the bookies and the groups until the bookie closes.
@@ -107,7 +107,7 @@ func (b *Bookie) replaceLeader(peer string) {
 			}
 			return rank <= round
 		})
-		if lifetime.Pause(b.ctx, b.opts.Raft.Turn) != nil {
+		if jobs.Pause(b.ctx, b.opts.Raft.Turn) != nil {
 			return
 		}
 	}

@@ -26,7 +26,7 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/vfs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 //nolint:revive // the arguments of Init and Open; documented where they are defined
@@ -77,10 +77,10 @@ type Bookie struct {
 
 	ctx       context.Context // of the background work
 	cancel    context.CancelFunc
-	work      lifetime.Group // background work
-	handlers  lifetime.Group // receivers of append streams
-	scrubbing lifetime.Group // may hang on a bad disk, so Close waits for it only for gracefulClose
-	reads     lifetime.Group // of a broker in this process; they may hang too
+	work      jobs.Group // background work
+	handlers  jobs.Group // receivers of append streams
+	scrubbing jobs.Group // may hang on a bad disk, so Close waits for it only for gracefulClose
+	reads     jobs.Group // of a broker in this process; they may hang too
 	closing   sync.Once
 	closeErr  error
 }
@@ -230,7 +230,7 @@ func (b *Bookie) PeerDiscovered(id, address string) {
 		return
 	}
 	b.work.Go(func() {
-		for wait := b.opts.ProbeInterval; lifetime.Pause(b.ctx, wait) == nil &&
+		for wait := b.opts.ProbeInterval; jobs.Pause(b.ctx, wait) == nil &&
 			!b.book.Known(id); wait = min(2*wait, peers.LogInterval) {
 			b.registration.checkDuplicateCluster(b.ctx, b.conns, Member{ID: id, Address: address})
 		}

@@ -16,7 +16,7 @@ import (
 	"geminga/pkg/storage/bookie/peers"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/vfs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // firstStartFile holds the instance of a directory that waits for its first start. Other members may have recorded that
@@ -131,7 +131,7 @@ func awaitFirstStart(ctx context.Context, o FirstStartOptions, c *datadir.Cluste
 			return members, err
 		}
 		o.Waiting(err)
-		if err := lifetime.Pause(ctx, 200*time.Millisecond); err != nil {
+		if err := jobs.Pause(ctx, 200*time.Millisecond); err != nil {
 			return nil, err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/vfs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 var errNeeded = errors.New("this bookie may hold the only copy of some entries")
@@ -32,7 +32,7 @@ func (b *Bookie) openJournal() (*journal.Journal, error) {
 	}
 	needed := b.checkOthersLead()
 	if needed == nil {
-		needed = lifetime.Pause(b.ctx, 2*max(o.Raft.FollowerTimeout, o.Raft.PreferredTimeout))
+		needed = jobs.Pause(b.ctx, 2*max(o.Raft.FollowerTimeout, o.Raft.PreferredTimeout))
 	}
 	if needed == nil {
 		needed = b.checkOthersLead()

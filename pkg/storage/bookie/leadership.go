@@ -8,7 +8,7 @@ import (
 
 	"geminga/pkg/storage/bookie/datadir"
 	"geminga/pkg/storage/bookie/replica"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 const (
@@ -41,7 +41,7 @@ func (s *groupLeader) run(ctx context.Context) {
 	g := s.g
 	ctx, cancel := g.UntilStopped(ctx)
 	defer cancel()
-	for range lifetime.Ticks(ctx, s.opts.ProbeInterval, nil) {
+	for range jobs.Ticks(ctx, s.opts.ProbeInterval, nil) {
 		if g.Transport.Abstains() {
 			g.UpdateTimeouts() // it may have reached its join index
 		}
@@ -121,14 +121,14 @@ func (s *groupLeader) transferTo(ctx context.Context, id string) error {
 		if g.GetLastIndex() >= last {
 			break
 		}
-		if lifetime.Pause(ctx, 5*time.Millisecond) != nil {
+		if jobs.Pause(ctx, 5*time.Millisecond) != nil {
 			return fmt.Errorf("%w: its log ends at %d, not %d", errNotYet, g.GetLastIndex(), last)
 		}
 	}
 	if err := s.g.Transport.SendTimeoutNow(id); err != nil {
 		return err
 	}
-	if lifetime.While(ctx, 5*time.Millisecond, s.g.Leads) != nil {
+	if jobs.While(ctx, 5*time.Millisecond, s.g.Leads) != nil {
 		return fmt.Errorf("%w: it was not elected", errNotYet)
 	}
 	return nil

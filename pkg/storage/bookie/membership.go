@@ -18,7 +18,7 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/vfs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // member opens and removes this bookie's replica of the metadata group as the group's record changes.
@@ -40,7 +40,7 @@ type member struct {
 	group   atomic.Pointer[metagroup.Group] // nil: there is no replica here
 	seen    atomic.Pointer[metadata.Item]   // the group's record, as last seen
 	changed chan struct{}                   // capacity 1: seen has changed
-	life    lifetime.Group
+	life    jobs.Group
 
 	state datadir.Membership // owned by run
 }
@@ -94,12 +94,12 @@ func (s *member) follow(items map[string]metadata.Item) {
 		return
 	}
 	s.seen.Store(&it)
-	lifetime.Signal(s.changed)
+	jobs.Signal(s.changed)
 }
 
 // run follows the record and, on the leader, reconfigures the group.
 func (s *member) run(ctx context.Context) {
-	for range lifetime.Ticks(ctx, s.deps.Opts.ProbeInterval, s.changed) {
+	for range jobs.Ticks(ctx, s.deps.Opts.ProbeInterval, s.changed) {
 		s.restartIfNeeded()
 		if err := s.reconcile(); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot join or leave the metadata group; retrying", "error", err)
@@ -245,7 +245,7 @@ func (s *member) reconfigurer(g *metagroup.Group) *reconfigurer {
 		removed: func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, handOverTime)
 			defer cancel()
-			if lifetime.While(ctx, 5*time.Millisecond, g.Leads) == nil {
+			if jobs.While(ctx, 5*time.Millisecond, g.Leads) == nil {
 				s.handOver(ctx, g)
 			}
 		},

@@ -9,7 +9,7 @@ import (
 	"geminga/pkg/storage/bookie/reclaim"
 	"geminga/pkg/storage/bookie/replica"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 const (
@@ -27,7 +27,7 @@ type reclaimer struct {
 
 func (r *reclaimer) run(ctx context.Context) {
 	seen, thorough, last, done := uint64(0), false, time.Now(), time.Time{}
-	for lifetime.Pause(ctx, min(r.Opts.ReclaimInterval, fullDiskReclaim)) == nil {
+	for jobs.Pause(ctx, min(r.Opts.ReclaimInterval, fullDiskReclaim)) == nil {
 		full := r.ReadOnly.DiskFull.Load()
 		if !full && time.Since(last) < r.Opts.ReclaimInterval {
 			continue

@@ -13,7 +13,7 @@ import (
 	"geminga/pkg/storage/bookie/raftnode"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -126,7 +126,7 @@ func (s *reconfigurer) awaitAllEntries(ctx context.Context, id string, at uint64
 			return fmt.Errorf("%w: bookie %s does not follow", errNotYet, id)
 		case g.GetLastIndex() >= at:
 			return nil
-		case lifetime.Pause(ctx, 5*time.Millisecond) != nil:
+		case jobs.Pause(ctx, 5*time.Millisecond) != nil:
 			return fmt.Errorf("%w: the log of bookie %s ends at %d, not %d", errNotYet, id, g.GetLastIndex(), at)
 		}
 	}

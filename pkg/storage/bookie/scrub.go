@@ -9,7 +9,7 @@ import (
 	"geminga/pkg/storage/bookie/replica"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/vfs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 const scrubPause = time.Hour
@@ -23,7 +23,7 @@ type scrubber struct {
 
 func (s *scrubber) run(ctx context.Context) {
 	s.runOnce(ctx)
-	for lifetime.Pause(ctx, scrubPause) == nil {
+	for jobs.Pause(ctx, scrubPause) == nil {
 		s.runOnce(ctx)
 	}
 }
@@ -101,7 +101,7 @@ func (s *scrubber) checkRecordsAfter(ctx context.Context, from *journal.CorruptE
 			if !errors.Is(err, vfs.ErrUnreadable) {
 				read++
 			}
-			return lifetime.Pause(ctx, lifetime.AtRate(int64(h.Place.Length), s.Opts.ScrubBytesPerSecond)) == nil
+			return jobs.Pause(ctx, jobs.AtRate(int64(h.Place.Length), s.Opts.ScrubBytesPerSecond)) == nil
 		})
 	}
 	for _, d := range damage {

@@ -13,7 +13,7 @@ import (
 
 	"geminga/pkg/storage/bookieclient"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/pkg/testkit/bubble"
 )
 
@@ -112,7 +112,7 @@ func (l *topicLedger) Appended(ref ledger.Ref, last ledger.EntryID, err error) {
 		l.t.Errorf("%v: %v", l.ref, err)
 	}
 	l.told, l.err = last, err
-	lifetime.Signal(l.changed)
+	jobs.Signal(l.changed)
 }
 
 func (l *topicLedger) last() ledger.EntryID {

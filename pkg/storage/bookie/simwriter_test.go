@@ -13,7 +13,7 @@ import (
 	grpcmeta "google.golang.org/grpc/metadata"
 
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
 )
@@ -111,7 +111,7 @@ func passing(c bookiepb.Code) bool {
 }
 
 func nap(ctx context.Context, rng *rand.Rand) {
-	_ = lifetime.Pause(ctx, time.Duration(rng.IntN(200)+1)*time.Millisecond) // callers check ctx
+	_ = jobs.Pause(ctx, time.Duration(rng.IntN(200)+1)*time.Millisecond) // callers check ctx
 }
 
 func (s *sim) client(rng *rand.Rand, hint string) bookiepb.BookieClient {

@@ -14,7 +14,7 @@ import (
 
 	"geminga/pkg/storage/bookie/placement"
 	"geminga/pkg/storage/bookie/raftnode"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -141,7 +141,7 @@ const leaderlessSeconds = 5
 // logLeaderless logs once that a group has no leader, and once that it has one again.
 func (b *Bookie) logLeaderless() {
 	var seconds map[*raftnode.Node]int
-	for lifetime.Pause(b.ctx, time.Second) == nil {
+	for jobs.Pause(b.ctx, time.Second) == nil {
 		next := map[*raftnode.Node]int{}
 		for _, n := range b.leaderless() {
 			next[n] = seconds[n] + 1

@@ -12,7 +12,7 @@ import (
 	"geminga/pkg/storage/bookie/placement"
 	"geminga/pkg/storage/bookie/raftnode"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // stopState is what others learn of a bookie that was told to stop.
@@ -138,7 +138,7 @@ func (b *Bookie) delayStop(reason string) {
 
 // pauseStop waits for a random time, so that two bookies do not keep giving way to each other.
 func (b *Bookie) pauseStop(ctx context.Context) error {
-	if err := lifetime.Pause(ctx, b.opts.ProbeInterval/2+rand.N(b.opts.ProbeInterval)); err != nil {
+	if err := jobs.Pause(ctx, b.opts.ProbeInterval/2+rand.N(b.opts.ProbeInterval)); err != nil {
 		return err
 	}
 	return b.health.Err()

@@ -11,19 +11,19 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/messaging/managedledger/sharedlog"
-	"geminga/pkg/messaging/managedledger/versionedkey"
+	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/storage/bookierpc"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/testkit/bubble"
 	"geminga/rpc/bookiepb"
 )
 
 // The seams that the client is made for.
 var (
-	_ sharedlog.Bookies  = (*Client)(nil)
-	_ versionedkey.Store = (*Client)(nil)
+	_ sharedlog.Bookies = (*Client)(nil)
+	_ metastore.Async   = (*Client)(nil)
 )
 
 // wait turns a callback into a result, and sees that it does not come from inside the call.

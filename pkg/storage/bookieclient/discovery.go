@@ -19,7 +19,7 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/clusteruuid"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -88,7 +88,7 @@ func (d *discovery) run() {
 		if !d.topology.anyReady() {
 			wait /= 5
 		}
-		if lifetime.Pause(d.ctx, wait) != nil {
+		if jobs.Pause(d.ctx, wait) != nil {
 			return
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // env is what all parts of a Client share: its settings, its lifetime, and the way to the bookies. It refers to none of
@@ -19,7 +19,7 @@ type env struct {
 	metrics *metrics
 
 	ctx  context.Context // ends with Shutdown
-	life lifetime.Group
+	life jobs.Group
 
 	conns    *conns
 	topology *topology
@@ -50,7 +50,7 @@ func (e *env) pauseUpTo(ctx context.Context, attempt int, most time.Duration) bo
 		d = most
 	}
 	d = d/2 + rand.N(d/2+1)
-	return lifetime.Pause(ctx, d) == nil
+	return jobs.Pause(ctx, d) == nil
 }
 
 // orShutdown wraps an error in ledger.ErrShutdown if the client is shut down.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"geminga/pkg/storage/bookierpc"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -31,7 +31,7 @@ type relays struct {
 }
 
 func (r *relays) run() {
-	for lifetime.Pause(r.ctx, r.opts.StatusInterval) == nil {
+	for jobs.Pause(r.ctx, r.opts.StatusInterval) == nil {
 		heard, followers := r.topology.contacts()
 		for leader := range followers {
 			if !heard[leader] && r.paths[leader] == nil {

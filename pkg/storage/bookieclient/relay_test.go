@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -24,7 +24,7 @@ func TestRelay(t *testing.T) {
 	defer cancel()
 	until := func(what string, done func() bool) {
 		for !done() {
-			if lifetime.Pause(ctx, 10*time.Millisecond) != nil {
+			if jobs.Pause(ctx, 10*time.Millisecond) != nil {
 				t.Fatal("never: ", what)
 			}
 		}

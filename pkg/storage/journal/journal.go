@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/storage/readgate"
 	"geminga/pkg/storage/vfs"
 )
 
@@ -66,7 +65,7 @@ type Journal struct {
 	blocks  blockSums
 	lent    lentRecords
 	ahead   prefetcher
-	gate    *readgate.Gate
+	gate    *readGate
 	reqs    requests
 	queue   *queue
 	w       *writer // nil in a Reader
@@ -78,7 +77,7 @@ func newJournal(o Options) (*Journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("journal: instruments: %w", err)
 	}
-	j := &Journal{opts: o, metrics: m, tail: newTail(o.TailSize), gate: readgate.New()}
+	j := &Journal{opts: o, metrics: m, tail: newTail(o.TailSize), gate: newReadGate()}
 	j.groups = &groupSet{journal: j, byID: map[uint32]*Group{}}
 	j.segs, j.queue = newSegments(&j.opts), newQueue(&j.opts)
 	return j, nil

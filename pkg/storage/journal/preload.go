@@ -3,7 +3,6 @@ package journal
 import (
 	"iter"
 
-	"geminga/pkg/storage/readgate"
 	"geminga/pkg/storage/vfs"
 )
 
@@ -83,7 +82,7 @@ func (j *Journal) acquireUncached(number uint64, e vfs.Extent) *segment {
 
 // prefetch waits for its turn at the disk. The kernel reads about a step ahead, however long an extent is.
 func (j *Journal) prefetch(cache vfs.PageCache, bytes int, extents ...vfs.Extent) {
-	j.metrics.waited(j.gate.Read(min(bytes, readgate.Step), func(int) { cache.Prefetch(extents...) }))
+	j.metrics.waited(j.gate.Read(min(bytes, readGateStep), func(int) { cache.Prefetch(extents...) }))
 }
 
 // extentList is one request to the disk.
@@ -100,7 +99,7 @@ func (l *extentList) add(e vfs.Extent) bool {
 		kept, bytes = kept[:n-1], bytes-kept[n-1].Len()
 	}
 	bytes += e.Len()
-	if l.bytes > 0 && bytes > max(l.bytes, readgate.Step) || len(kept) == maxExtents {
+	if l.bytes > 0 && bytes > max(l.bytes, readGateStep) || len(kept) == maxExtents {
 		return false
 	}
 	l.extents = append(l.extents[:len(kept)], e)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"geminga/pkg/storage/readgate"
 	"geminga/pkg/storage/vfs"
 )
 
@@ -24,7 +23,7 @@ func TestAListOfExtentsCoversWhatItTakesAndStaysShort(t *testing.T) {
 		for _, e := range list.extents {
 			bytes += e.Len()
 		}
-		if bytes != list.bytes || bytes > max(readgate.Step, taken[0].Len()) || len(list.extents) > maxExtents {
+		if bytes != list.bytes || bytes > max(readGateStep, taken[0].Len()) || len(list.extents) > maxExtents {
 			t.Fatalf("%v became %+v", taken, list)
 		}
 		for _, want := range taken {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"geminga/pkg/storage/readgate"
 	"geminga/pkg/storage/vfs"
 )
 
@@ -21,7 +20,7 @@ type writer struct {
 	prep    *preparer
 	recycle func(segment uint64) error
 	syncer  *vfs.Syncer
-	gate    *readgate.Gate
+	gate    *readGate
 
 	id    uint64 // of the journal
 	old   oldSegment

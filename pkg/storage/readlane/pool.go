@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/sys/bulk"
 	"geminga/pkg/sys/rawconn"
 	"geminga/rpc/bookiepb"
 )
@@ -90,8 +89,8 @@ func (l *lane) read(req *bookiepb.ReadRequest, take func(*bookiepb.ReadBody) err
 	if err := l.write(req, nil); err != nil {
 		return nil, err
 	}
-	bulk.Begin()
-	defer bulk.End()
+	BeginBulk()
+	defer EndBulk()
 	for {
 		body, err := l.readResponse()
 		if err != nil {
@@ -100,8 +99,8 @@ func (l *lane) read(req *bookiepb.ReadRequest, take func(*bookiepb.ReadBody) err
 		if err := take(body); err != nil || body.Result != nil {
 			return body.Result, err
 		}
-		if len(body.Entries) >= bulk.Piece {
-			bulk.Yield()
+		if len(body.Entries) >= BulkPiece {
+			YieldBulk()
 		}
 	}
 }

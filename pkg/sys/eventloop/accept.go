@@ -4,8 +4,6 @@ import (
 	"errors"
 	"net"
 	"time"
-
-	"geminga/pkg/sys/loglimit"
 )
 
 const (
@@ -59,9 +57,9 @@ func (b *backoff) pause() bool {
 
 // warningLimits has a limit for each kind of warning that clients can cause.
 type warningLimits struct {
-	accept, tooMany, handshake loglimit.Limit
+	accept, tooMany, handshake LogLimit
 }
 
-func (g *Group) warn(limit *loglimit.Limit, message string, args ...any) {
+func (g *Group) warn(limit *LogLimit, message string, args ...any) {
 	limit.Warn(g.options.Logger, time.Now(), message, args...)
 }

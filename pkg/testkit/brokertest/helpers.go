@@ -13,11 +13,11 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/eventloop"
 	"geminga/pkg/sys/jobs"
 	"geminga/pkg/testkit/bookietest"
@@ -45,7 +45,7 @@ func Steps(t testing.TB, pairs ...error) {
 
 // HeldStore is a Store whose reads can be held back.
 type HeldStore struct {
-	versionedkey.Store
+	metastore.Async
 	mu struct {
 		sync.Mutex
 		held    bool
@@ -57,10 +57,10 @@ func (h *HeldStore) Get(key string, done func(metadata.Item, error)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.mu.held {
-		h.mu.waiting = append(h.mu.waiting, func() { h.Store.Get(key, done) })
+		h.mu.waiting = append(h.mu.waiting, func() { h.Async.Get(key, done) })
 		return
 	}
-	h.Store.Get(key, done)
+	h.Async.Get(key, done)
 }
 
 func (h *HeldStore) Hold() {
@@ -88,7 +88,7 @@ func StartHeld(t *testing.T, change func(*Options)) (*Broker, *HeldStore) {
 	s := StartOn(t, cluster, func(o *Options) {
 		InBubble(o)
 		change(o)
-		store.Store, o.Store = o.Store, store
+		store.Async, o.Store = o.Store, store
 	})
 	return s, store
 }

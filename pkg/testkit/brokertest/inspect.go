@@ -7,8 +7,8 @@ import (
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/topicstats"
 )
 
 // ErrTopicNotHere says that a topic is not open on this broker.

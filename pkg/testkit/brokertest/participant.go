@@ -3,7 +3,7 @@ package brokertest
 import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/txn"
+	"geminga/pkg/transactions/txn"
 	"geminga/rpc/pulsarpb"
 )
 

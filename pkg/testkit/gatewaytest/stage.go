@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/broker/gateway"
+	"geminga/pkg/frontend/gateway"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/remote/client"

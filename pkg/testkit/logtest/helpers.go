@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geminga/pkg/messaging/managedledger/cursor"
-	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/log/cursor"
+	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/storage/ledger"
 )
 

@@ -3,7 +3,7 @@ package logtest
 import (
 	"sync"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"

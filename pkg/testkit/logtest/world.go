@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/managedledger/cursor"
-	"geminga/pkg/messaging/managedledger/entrycache"
+	"geminga/pkg/log/cursor"
+	"geminga/pkg/log/entrycache"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/executor"

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // Patience is how long a test waits for an event.
@@ -23,7 +23,7 @@ func Eventually(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
-	if lifetime.While(ctx, 5*time.Millisecond, func() bool { return !cond() }) != nil {
+	if jobs.While(ctx, 5*time.Millisecond, func() bool { return !cond() }) != nil {
 		t.Fatalf("did not come true: %s", what)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/storage/objectstore"
+	"geminga/pkg/backups/objectstore"
 )
 
 // Fault is what the store does with a request.

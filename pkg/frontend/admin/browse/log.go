@@ -6,7 +6,7 @@ import (
 	"iter"
 	"slices"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/log/managedledger"
 	"geminga/pkg/storage/ledger"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/messaging/schemaid"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/schemacodec"
 	"geminga/rpc/pulsarpb"
 )
 

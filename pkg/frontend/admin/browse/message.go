@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/schemacodec"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/schemacodec"
 	"geminga/rpc/pulsarpb"
 )
 

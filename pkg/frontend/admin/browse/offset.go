@@ -3,7 +3,7 @@ package browse
 import (
 	"context"
 
-	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/kafkalog/kafkabatch"
 )
 
 // findOffset returns the place of the first message that has an offset or a later one.

@@ -8,9 +8,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/schemacodec"
+	"geminga/pkg/log/managedledger"
+	"geminga/pkg/schemas/schema"
+	"geminga/pkg/schemas/schemacodec"
 	"geminga/pkg/storage/ledger"
 )
 

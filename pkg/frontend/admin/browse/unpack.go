@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/sys/protoscan"
 	"geminga/rpc/pulsarpb"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/testkit/kafkatest"
 )
 

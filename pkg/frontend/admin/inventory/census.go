@@ -9,10 +9,10 @@ import (
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
-	"geminga/pkg/messaging/kafkareaders"
+	"geminga/pkg/kafkalog/kafkareaders"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topic"
+	"geminga/pkg/topics/topicstats"
 )
 
 // Choice says which open topics are wanted. The zero value is all of them.

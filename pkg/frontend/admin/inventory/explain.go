@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topicstats"
 )
 
 // State says in a word how a backlog fares.

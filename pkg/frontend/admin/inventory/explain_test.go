@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/messaging/kafkareaders"
+	"geminga/pkg/kafkalog/kafkareaders"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topicstats"
 )
 
 func TestEveryReasonHasWords(t *testing.T) {
-	source, err := os.ReadFile("../../../messaging/topicstats/reason.go")
+	source, err := os.ReadFile("../../../topics/topicstats/reason.go")
 	reasons := regexp.MustCompile(`Reason = "(\w+)"`).FindAllSubmatch(source, -1)
 	if len(reasons) == 0 {
 		t.Fatal("no reasons found: ", err)

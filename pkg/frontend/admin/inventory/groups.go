@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topicstats"
 )
 
 // GroupFigures is what the topics of one of Kafka's groups tell about it.

@@ -14,7 +14,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/topics/topic"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topicstats"
 )
 
 // Replicator is the traffic of a topic with one other cluster.

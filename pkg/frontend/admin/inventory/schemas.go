@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/schemas/schema"
 )
 
 // maxSchemas bounds a page, since each takes a read of the metadata.

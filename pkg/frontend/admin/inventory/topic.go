@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topicstats"
 )
 
 // Rates are per second.

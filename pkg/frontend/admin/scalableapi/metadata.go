@@ -1,8 +1,8 @@
 package scalableapi
 
 import (
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/topics/layout"
 )
 
 // Metadata is Pulsar's ScalableTopicMetadata.

@@ -3,7 +3,7 @@ package scalableapi
 import (
 	"time"
 
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/topicstats"
 )
 
 // SegmentStats is Pulsar's SegmentTopicStats.

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"geminga/pkg/broker/scalable"
-	"geminga/pkg/messaging/layout"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/topics/layout"
+	"geminga/pkg/topics/topicstats"
 )
 
 // Stats is Pulsar's ScalableTopicStats.

@@ -8,8 +8,8 @@ import (
 	"io"
 	"net/http"
 
-	"geminga/pkg/messaging/protofile"
-	"geminga/pkg/messaging/schema"
+	"geminga/pkg/schemas/protofile"
+	"geminga/pkg/schemas/schema"
 )
 
 // ErrBadRequest says that a request about a schema has not the form that Pulsar's clients send.

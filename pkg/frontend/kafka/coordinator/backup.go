@@ -4,8 +4,8 @@ import (
 	"crypto/rand"
 	"time"
 
-	"geminga/pkg/broker/backup"
-	"geminga/pkg/broker/backup/manifest"
+	"geminga/pkg/backups/backup"
+	"geminga/pkg/backups/manifest"
 	"geminga/pkg/frontend/kafka/group"
 )
 

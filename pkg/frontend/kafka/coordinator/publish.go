@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/broker/groupoffsets"
 	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/group"
-	"geminga/pkg/messaging/kafkareaders"
+	"geminga/pkg/kafkalog/groupoffsets"
+	"geminga/pkg/kafkalog/kafkareaders"
 )
 
 const (

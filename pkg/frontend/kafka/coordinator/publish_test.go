@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geminga/pkg/broker/groupoffsets"
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/kafkalog/groupoffsets"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bookietest"
 )

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 
-	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // blockingStore implements groupoffsets.Store.
-type blockingStore struct{ async versionedkey.Store }
+type blockingStore struct{ async metastore.Async }
 
 func (s blockingStore) List(ctx context.Context, prefix string) ([]metadata.Item, error) {
 	return await(ctx, func(done func([]metadata.Item, error)) { s.async.List(prefix, done) })

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/offsetlog"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/kafkalog/offsetlog"
+	"geminga/pkg/sys/jobs"
 )
 
 // Kafka's error codes. After each the client begins a new session.
@@ -221,7 +221,7 @@ func (s *Session) noteWoken(p *Partition) {
 	s.mu.Lock()
 	s.woken = append(s.woken, p)
 	s.mu.Unlock()
-	lifetime.Signal(s.signal)
+	jobs.Signal(s.signal)
 }
 
 // Woken gets a value when TakeWoken may have something.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/kafkalog/offsetlog"
 )
 
 // idleLog has the waiters that rest at it.

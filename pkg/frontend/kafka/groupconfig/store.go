@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/storage/metastore"
 )
 
 // prefix and the escaped id of a group make the key of its Record.

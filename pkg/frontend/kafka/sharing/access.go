@@ -7,19 +7,18 @@ import (
 	"fmt"
 	"slices"
 
-	"geminga/pkg/broker/groupoffsets"
-	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/frontend/kafka/groupconfig"
+	"geminga/pkg/kafkalog/groupoffsets"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/storage/metastore"
 )
 
 // Brokers other than its coordinator learn from the board who owns a group, and apply the rules of package coordinator.
 
-var errNotSubscribed = lifecycle.NewTransient("no member of the share group has subscribed to the topic")
+var errNotSubscribed = metastore.NewRetryable("no member of the share group has subscribed to the topic")
 
 func (s *Service) confirmBoard(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)

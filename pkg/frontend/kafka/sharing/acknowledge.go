@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/sharestate"
+	"geminga/pkg/topics/sharestate"
 )
 
 // Acknowledge serves a ShareAcknowledge. It applies all acknowledgements of a partition or none.

@@ -12,13 +12,13 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/admin"
-	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/topics/subscription"
 )
 
 // recordsOfGroup returns the keys of the metadata that are about the group.

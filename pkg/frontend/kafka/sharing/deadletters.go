@@ -11,10 +11,10 @@ import (
 	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/kafka/groupconfig"
-	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/sharepartition"
-	"geminga/pkg/messaging/sharestate"
+	"geminga/pkg/topics/sharepartition"
+	"geminga/pkg/topics/sharestate"
 )
 
 // sendTimeout bounds the work on one batch of dead letters.

@@ -10,7 +10,7 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/kafka/groupconfig"
 	"geminga/pkg/frontend/kafka/topicconfig"
-	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/auth"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/sharepartition"
-	"geminga/pkg/messaging/sharestate"
+	"geminga/pkg/topics/sharepartition"
+	"geminga/pkg/topics/sharestate"
 )
 
 const (

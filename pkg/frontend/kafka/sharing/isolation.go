@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/messaging/sharepartition"
+	"geminga/pkg/topics/sharepartition"
 )
 
 // When a worker dies or hangs, the broker cannot tell which of its records was the cause. So the last deliveries of a record are

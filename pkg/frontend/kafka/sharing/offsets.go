@@ -13,8 +13,8 @@ import (
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/sharepartition"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/sharepartition"
 )
 
 // The methods in this file run on the group's coordinator. The permissions on the topics are for their callers to check.

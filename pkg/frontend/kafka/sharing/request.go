@@ -8,14 +8,14 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/kafka/groupconfig"
-	"geminga/pkg/messaging/offsetlog"
-	"geminga/pkg/messaging/sharepartition"
-	"geminga/pkg/messaging/sharestate"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/topics/sharepartition"
+	"geminga/pkg/topics/sharestate"
 )
 
 // Result answers a ShareFetch or a ShareAcknowledge.

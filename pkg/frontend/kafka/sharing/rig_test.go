@@ -17,7 +17,6 @@ import (
 	"geminga/pkg/frontend/kafka"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/testkit/authtest"
@@ -25,6 +24,7 @@ import (
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/topics/topicstats"
 )
 
 const (

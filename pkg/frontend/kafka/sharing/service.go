@@ -8,18 +8,18 @@ import (
 
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/kafkaadmin"
-	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/frontend/kafka/groupconfig"
-	"geminga/pkg/messaging/kafkareaders"
+	"geminga/pkg/kafkalog/kafkareaders"
+	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/messaging/sharepartition"
-	"geminga/pkg/messaging/sharestate"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/storage/metastore"
+	"geminga/pkg/topics/sharepartition"
+	"geminga/pkg/topics/sharestate"
 )
 
 // Env is what the service needs from its front end.
@@ -120,7 +120,7 @@ const (
 // patience bounds the wait for the metadata, or for a partition that is on its way to another broker.
 const patience = 5 * time.Second
 
-var errOlderBrokers = lifecycle.NewTransient("share groups wait until all brokers run a build that has them, with kafkaListeners")
+var errOlderBrokers = metastore.NewRetryable("share groups wait until all brokers run a build that has them, with kafkaListeners")
 
 // codeOf returns the code for an error about a partition.
 func codeOf(c Client, err error) int16 {

@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/sharepartition"
-	"geminga/pkg/messaging/sharestate"
+	"geminga/pkg/topics/sharepartition"
+	"geminga/pkg/topics/sharestate"
 )
 
 // Limits of sessions.

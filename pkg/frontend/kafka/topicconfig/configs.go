@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 )
 
 // Configs are the values that a topic sets, by their names.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/messaging/kafkaimport"
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/messaging/policy"
 )
 

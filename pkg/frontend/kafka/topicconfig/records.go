@@ -3,7 +3,7 @@ package topicconfig
 import (
 	"math"
 
-	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/messaging/policy"
 )
 

@@ -27,8 +27,8 @@ const (
 	Exit                     // end the process
 )
 
-// Transient reports whether the same attempt may succeed later.
-func (a Action) Transient() bool { return a == Retry || a == AwaitSpace }
+// Retryable reports whether the same attempt may succeed later.
+func (a Action) Retryable() bool { return a == Retry || a == AwaitSpace }
 
 // Judge decides on the error of an attempt that can be repeated, such as opening a replica.
 func Judge(err error) Action {

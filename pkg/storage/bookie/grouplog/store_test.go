@@ -154,7 +154,7 @@ func TestLogThatCannotBeReadStays(t *testing.T) {
 			t.Helper()
 			fs.FailIf(simdisk.Kinds(simdisk.OpRead), injected)
 			defer fs.Heal()
-			if err := try(); !fault.Judge(err).Transient() || !errors.Is(err, injected) || s.Group.FirstIndex() != 1 ||
+			if err := try(); !fault.Judge(err).Retryable() || !errors.Is(err, injected) || s.Group.FirstIndex() != 1 ||
 				s.Group.LastIndex() != 10 {
 				t.Errorf("%s: %v, the log is [%d, %d]", what, err, s.Group.FirstIndex(), s.Group.LastIndex())
 			}

@@ -16,7 +16,7 @@ import (
 	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -79,7 +79,7 @@ func (f *Backfiller) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if lifetime.While(ctx, fillPoll, replaying) != nil {
+		if jobs.While(ctx, fillPoll, replaying) != nil {
 			return
 		}
 		f.Replayed.Store(true)
@@ -89,7 +89,7 @@ func (f *Backfiller) Run(ctx context.Context) {
 		}
 		if err != nil || left > 0 || f.lost.Load() != nil { // lost entries are retried until their ledger is deleted
 			f.Log.Warn("entries are missing here and could not be fetched; retrying", "group", f.ID, "records", left, "error", err)
-			if lifetime.Pause(ctx, fillRetry) != nil {
+			if jobs.Pause(ctx, fillRetry) != nil {
 				return
 			}
 			f.Signal()

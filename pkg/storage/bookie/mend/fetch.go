@@ -13,7 +13,7 @@ import (
 	"geminga/pkg/storage/bookie/peers"
 	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/journal"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/pkg/sys/sharedbuf"
 	"geminga/rpc/bookiepb"
 )
@@ -86,7 +86,7 @@ func (f *fetcher) fetchAll(ctx context.Context, peer string, missing []runindex.
 		next   = time.Now()
 	)
 	room := make(chan struct{}, fetchParallel)
-	for rest := missing; len(rest) > 0 && !failed.Load() && lifetime.Pause(ctx, time.Until(next)) == nil; {
+	for rest := missing; len(rest) > 0 && !failed.Load() && jobs.Pause(ctx, time.Until(next)) == nil; {
 		select {
 		case room <- struct{}{}:
 		case <-ctx.Done():
@@ -97,7 +97,7 @@ func (f *fetcher) fetchAll(ctx context.Context, peer string, missing []runindex.
 		if earliest := time.Now().Add(-fetchSlack); next.Before(earliest) {
 			next = earliest
 		}
-		next = next.Add(lifetime.AtRate(size, f.Opts.BackfillBytesPerSecond))
+		next = next.Add(jobs.AtRate(size, f.Opts.BackfillBytesPerSecond))
 		wg.Go(func() {
 			kept, applied, err := f.fetchAndStore(ctx, peer, some)
 			mu.Lock()
@@ -157,7 +157,7 @@ func (f *fetcher) fetchAndStore(
 func (f *fetcher) awaitPeerIndex(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, fillRetry)
 	defer cancel()
-	if lifetime.While(ctx, fillPoll, func() bool { return f.FSM.Applied() < f.peerApplied }) != nil {
+	if jobs.While(ctx, fillPoll, func() bool { return f.FSM.Applied() < f.peerApplied }) != nil {
 		return fmt.Errorf("the ledgers may have been deleted: peers had applied index %d, this replica only %d",
 			f.peerApplied, f.FSM.Applied())
 	}

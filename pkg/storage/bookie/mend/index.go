@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/storage/bookie/groupstate"
 	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/vfs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // IndexRepairer finds damage in a replica's index, and rebuilds the damaged layers from the journal.
@@ -31,7 +31,7 @@ func (x *IndexRepairer) Scrub(ctx context.Context, rate int64) {
 				x.Metrics.Damage.Add(1)
 				x.ReportDamage(err)
 			}
-			if err != nil || lifetime.Pause(ctx, lifetime.AtRate(int64(len(buf)), rate)) != nil {
+			if err != nil || jobs.Pause(ctx, jobs.AtRate(int64(len(buf)), rate)) != nil {
 				return
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // Progress is what a replica knows about its own completeness: which records are damaged, and what the last round of backfill
@@ -81,7 +81,7 @@ func (p *Progress) conclude(generation int, lost string, asked bool, err error) 
 }
 
 // Signal asks for another round of backfill.
-func (p *Progress) Signal() { lifetime.Signal(p.wake) }
+func (p *Progress) Signal() { jobs.Signal(p.wake) }
 
 // Replacing invalidates all results while a snapshot replaces the state or the log is cleared. trusted means that the
 // snapshot was taken here with nothing missing; the replica may then serve while it is checked again.

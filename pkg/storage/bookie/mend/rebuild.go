@@ -23,7 +23,7 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/vfs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -85,7 +85,7 @@ func (r *Rebuild) Run(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("%s: %w", id, err))
 		}
 		r.Log.Warn("a damaged replica is not repaired yet; retrying", "group", r.Info.ID, "error", errors.Join(errs...))
-		if err := lifetime.Pause(ctx, RepairRetry); err != nil {
+		if err := jobs.Pause(ctx, RepairRetry); err != nil {
 			return err
 		}
 		if r.ReadFailed && r.Group.Damaged() == nil {
@@ -293,7 +293,7 @@ func (r *Rebuild) resetIfNew(ctx context.Context) bool {
 			return true
 		}
 		r.Log.Warn("cannot reset the replica of a new group; retrying", "group", r.Info.ID, "error", err)
-		if lifetime.Pause(ctx, RepairRetry) != nil {
+		if jobs.Pause(ctx, RepairRetry) != nil {
 			return false
 		}
 	}

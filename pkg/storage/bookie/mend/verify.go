@@ -15,7 +15,7 @@ import (
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/vfs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // Verifier compares the running checksums of a replica's ledgers with the committed ones, and quarantines those that differ.
@@ -278,7 +278,7 @@ func (s *checksummer) add(ctx context.Context, to *checksumResult, r runindex.Ru
 		return to.err
 	}
 	body, err := s.from.Body(r)
-	for errors.Is(err, vfs.ErrTooManyOpen) && lifetime.Pause(ctx, fillPoll) == nil { // transient
+	for errors.Is(err, vfs.ErrTooManyOpen) && jobs.Pause(ctx, fillPoll) == nil { // transient
 		body, err = s.from.Body(r)
 	}
 	if errors.Is(err, journal.ErrCorrupt) {
@@ -301,5 +301,5 @@ func (s *checksummer) add(ctx context.Context, to *checksumResult, r runindex.Ru
 	if s.rate <= 0 {
 		return ctx.Err()
 	}
-	return lifetime.Pause(ctx, lifetime.AtRate(s.from.BytesRead, s.rate)-time.Since(s.began))
+	return jobs.Pause(ctx, jobs.AtRate(s.from.BytesRead, s.rate)-time.Since(s.began))
 }

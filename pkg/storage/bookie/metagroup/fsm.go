@@ -12,7 +12,7 @@ import (
 
 	"geminga/pkg/storage/bookie/fault"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // FSM applies the log of the metadata group and feeds its watchers.
@@ -139,7 +139,7 @@ func (w *watcher) offer(events []metadata.Item, revision uint64, buffer int) boo
 		}
 	}
 	if len(w.events) > 0 {
-		lifetime.Signal(w.Wake)
+		jobs.Signal(w.Wake)
 	}
 	if len(w.events) > buffer {
 		w.events, w.ended = nil, true
@@ -151,7 +151,7 @@ func (w *watcher) end() {
 	w.mu.Lock()
 	w.ended = true
 	w.mu.Unlock()
-	lifetime.Signal(w.Wake)
+	jobs.Signal(w.Wake)
 }
 
 func (w *watcher) Take() (events []metadata.Item, revision uint64, ended bool) {

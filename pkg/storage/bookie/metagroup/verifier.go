@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"geminga/pkg/storage/bookie/fault"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // verifier shares leadership checks between concurrent readers. Each waits for the next round to begin, because a round in
@@ -14,7 +14,7 @@ type verifier struct {
 	ask  func(context.Context) error
 	ctx  context.Context
 	stop context.CancelFunc
-	life lifetime.Group
+	life jobs.Group
 
 	mu      sync.Mutex
 	running bool

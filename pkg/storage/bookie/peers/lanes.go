@@ -14,7 +14,7 @@ import (
 
 	"geminga/pkg/security/mtls"
 	"geminga/pkg/storage/readlane"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/pkg/sys/rawconn"
 	"geminga/rpc/bookiepb"
 )
@@ -32,7 +32,7 @@ type Lanes struct {
 	// ServeReads gets the brokers' connections that start with readlane.FirstByte. It may be set before the first connection.
 	ServeReads func(context.Context, net.Conn) error
 
-	serving lifetime.Group
+	serving jobs.Group
 }
 
 // NewLanes returns server credentials that pass each lane to serve.

@@ -12,7 +12,7 @@ import (
 
 	"geminga/pkg/storage/bookie/datadir"
 	"geminga/pkg/storage/bookie/fault"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/pkg/sys/rawconn"
 	"geminga/rpc/bookiepb"
 )
@@ -173,7 +173,7 @@ func (l *link) run() {
 		if l.owner.drop(l, connected) {
 			return
 		}
-		_ = lifetime.Pause(l.owner.Ctx, wait) // the loop checks
+		_ = jobs.Pause(l.owner.Ctx, wait) // the loop checks
 		wait = min(2*wait, most)
 	}
 }

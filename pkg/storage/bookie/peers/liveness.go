@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"geminga/pkg/storage/bookie/settings"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // crashDetector reports a peer as dead when its connection breaks and its port then keeps refusing connections. That is
@@ -54,7 +54,7 @@ func (d *crashDetector) refuses(peer string) bool {
 		if time.Since(start) >= d.after {
 			return true
 		}
-		if lifetime.Pause(d.ctx, max(d.after/4, time.Millisecond)) != nil {
+		if jobs.Pause(d.ctx, max(d.after/4, time.Millisecond)) != nil {
 			return false
 		}
 	}

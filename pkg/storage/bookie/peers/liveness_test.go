@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/pkg/testkit/bubble"
 )
 
@@ -48,7 +48,7 @@ func TestCrashDetector(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				var died []time.Duration
-				var life lifetime.Group
+				var life jobs.Group
 				begin := time.Now()
 				dials := 0
 				d := crashDetector{

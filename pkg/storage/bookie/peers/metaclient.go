@@ -19,7 +19,7 @@ import (
 	"geminga/pkg/storage/bookierpc"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // MetaClient is a bookie's client of the metadata service. It ignores the answers of wiped members: one may lead new, empty
@@ -98,7 +98,7 @@ func (c *MetaClient) LeaderHint() string {
 
 // Next implements bookierpc.Route.
 func (c *MetaClient) Next(ctx context.Context, attempt int) (string, bool) {
-	if attempt > 0 && lifetime.Pause(ctx, metaRetry) != nil {
+	if attempt > 0 && jobs.Pause(ctx, metaRetry) != nil {
 		return "", false
 	}
 	return c.pick(), true
@@ -166,7 +166,7 @@ func (c *MetaClient) Watch(ctx context.Context, prefix string, changed func(map[
 		if live {
 			c.liveWatches.Add(-1)
 		}
-		_ = lifetime.Pause(ctx, metaRetry)
+		_ = jobs.Pause(ctx, metaRetry)
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 	"geminga/pkg/storage/bookie/settings"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // Node is one running raft.Raft, of a ledger group or the metadata group.
@@ -262,7 +262,7 @@ func (n *Node) Verify(ctx context.Context) error {
 		case err != nil || n.Transport.Followers.confirm(voters, n.Transport.Self, term, began):
 			return err
 		case again:
-			if err := lifetime.Pause(ctx, verifyPause); err != nil {
+			if err := jobs.Pause(ctx, verifyPause); err != nil {
 				return err
 			}
 		}
@@ -306,7 +306,7 @@ func (n *Node) Await(ctx context.Context, ask func() error) (answered bool, err 
 func (n *Node) Transfer(ctx context.Context) {
 	if n.Leads() && len(n.Servers()) > 1 {
 		n.Transport.Hurry()
-		lifetime.WaitBy(ctx, func() { _ = n.Raft.LeadershipTransfer().Error() }) // if it fails there is an election
+		jobs.WaitBy(ctx, func() { _ = n.Raft.LeadershipTransfer().Error() }) // if it fails there is an election
 	}
 }
 
@@ -337,8 +337,8 @@ func (n *Node) Voters() (ids []string) {
 func (n *Node) Close(ctx context.Context) {
 	close(n.Stop)
 	stopping := n.Raft.Shutdown()
-	close(n.Transport.closed)                                   // ends all waiting calls, so that the shutdown can finish
-	if !lifetime.WaitBy(ctx, func() { _ = stopping.Error() }) { // it never fails
+	close(n.Transport.closed)                               // ends all waiting calls, so that the shutdown can finish
+	if !jobs.WaitBy(ctx, func() { _ = stopping.Error() }) { // it never fails
 		n.Log.Warn("a group did not stop in time", "group", GroupName(n.ID))
 	}
 	n.wg.Wait()

@@ -104,7 +104,7 @@ func TestStartWithAnOlderSnapshot(t *testing.T) {
 		if err == nil {
 			n.Close(t.Context())
 		}
-		if last < 8 && (!fault.Judge(err).Transient() || !errors.Is(err, vfs.ErrUnreadable)) || last > 8 && err != nil {
+		if last < 8 && (!fault.Judge(err).Retryable() || !errors.Is(err, vfs.ErrUnreadable)) || last > 8 && err != nil {
 			t.Errorf("the log ends at %d: %v", last, err)
 		}
 	}
@@ -118,7 +118,7 @@ func TestStartWithASnapshotThatIsNotRestored(t *testing.T) {
 	err := tryStart(t, n, Options{
 		FSM: &tally{}, Store: s, Snapshots: &LockedSnapshots{SnapshotStore: snaps, Log: s, Diverged: func(err error) { t.Error(err) }},
 	})
-	if !fault.Judge(err).Transient() {
+	if !fault.Judge(err).Retryable() {
 		t.Errorf("it starts: %v", err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 const (
@@ -80,7 +80,7 @@ func (s *schedule) stored(logs []*raft.Log) {
 			f.overdue.Reset(patience)
 		}
 		if first || s.urgentLocked(id, f) {
-			lifetime.Signal(f.wake)
+			jobs.Signal(f.wake)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func (s *schedule) hurry() {
 func (s *schedule) reopenLocked() {
 	s.prompt, s.chosenAt = s.prompt[:0], time.Time{}
 	for _, f := range s.by {
-		lifetime.Signal(f.wake)
+		jobs.Signal(f.wake)
 	}
 }
 

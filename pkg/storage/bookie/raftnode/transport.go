@@ -14,7 +14,7 @@ import (
 	"geminga/pkg/storage/bookie/peers"
 	"geminga/pkg/storage/bookie/settings"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -240,7 +240,7 @@ func (t *Transport) InstallSnapshot(
 	}
 	ctx, cancel := context.WithTimeout(t.Links.Ctx, t.snapshotTimeout)
 	defer cancel()
-	ctx, stop := lifetime.Until(ctx, t.closed) // raft's shutdown waits for this call, and the peer may not read
+	ctx, stop := jobs.Until(ctx, t.closed) // raft's shutdown waits for this call, and the peer may not read
 	defer stop()
 	m, err := t.Links.Get(peers.Lane{Peer: string(id)}).SendSnapshot(ctx, t.group, SnapshotHeadToPB(args), data)
 	r := m.GetInstallSnapshot()

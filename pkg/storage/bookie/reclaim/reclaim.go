@@ -14,7 +14,7 @@ import (
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/vfs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 const (
@@ -248,7 +248,7 @@ func (s *Sweeper) copy(ctx context.Context, h *Holder, moves []journal.RecordInf
 }
 
 func (s *Sweeper) pace(ctx context.Context, size int64) error {
-	return lifetime.Pause(ctx, lifetime.AtRate(size, s.Rate))
+	return jobs.Pause(ctx, jobs.AtRate(size, s.Rate))
 }
 
 // reportDamage reports the damaged records in err for repair, and returns the other errors.

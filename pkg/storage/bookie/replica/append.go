@@ -15,7 +15,7 @@ import (
 	"geminga/pkg/storage/bookie/settings"
 	"geminga/pkg/storage/bookierpc"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -29,7 +29,7 @@ const (
 type LedgerService struct {
 	bookiepb.UnimplementedBookieServer
 	Groups   *Set
-	Handlers *lifetime.Group // of the receivers of append streams
+	Handlers *jobs.Group // of the receivers of append streams
 }
 
 // appendStream carries one broker's commands to one group. A receiver goroutine checks and submits them; the gRPC handler
@@ -209,7 +209,7 @@ func (a *appendStream) end() {
 	a.signal()
 }
 
-func (a *appendStream) signal() { lifetime.Signal(a.wake) }
+func (a *appendStream) signal() { jobs.Signal(a.wake) }
 
 // send sends results until the stream ends.
 func (a *appendStream) send() error {

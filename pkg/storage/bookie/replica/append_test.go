@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
 )
@@ -59,7 +59,7 @@ func keepsNothing(t *testing.T, g *Replica) {
 	ctx, cancel := context.WithCancel(t.Context())
 	s := deafStream{ctx: ctx, sent: make(chan *bookiepb.AppendRequest)}
 	a := &appendStream{group: g, stream: s, room: make(chan struct{}, maxPiecesPerStream), wake: make(chan struct{}, 1)}
-	var ends lifetime.Group
+	var ends jobs.Group
 	ends.Go(a.receive)
 	ends.Go(func() { _ = a.send() }) // ends with ctx
 	defer ends.Finish()

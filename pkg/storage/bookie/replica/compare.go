@@ -13,7 +13,7 @@ import (
 	"geminga/pkg/storage/bookie/groupstate"
 	"geminga/pkg/storage/bookie/peers"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -38,12 +38,12 @@ type stateDigest struct {
 // CompareStates periodically compares each replica with its peers, to find memory corruption and bugs. A replica that
 // differs from a majority rebuilds itself; without a majority the difference is only logged (decision 021).
 func (set *Set) CompareStates(ctx context.Context) {
-	for lifetime.Pause(ctx, compareInterval) == nil {
+	for jobs.Pause(ctx, compareInterval) == nil {
 		for _, g := range set.All() {
 			if err := g.Compare(ctx); err != nil && ctx.Err() == nil {
 				g.Log.Debug("the replicas of a group were not compared", "group", g.ID, "error", err)
 			}
-			if lifetime.Pause(ctx, comparePause) != nil {
+			if jobs.Pause(ctx, comparePause) != nil {
 				return
 			}
 		}

@@ -17,7 +17,7 @@ import (
 	"geminga/pkg/storage/bookie/raftnode"
 	"geminga/pkg/storage/bookie/settings"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // submission is a run of encoded commands of one stream that is proposed in one piece.
@@ -116,7 +116,7 @@ func (p *proposer) submit(ctx context.Context, s *submission) error {
 			p.bytes += size
 			p.mu.Unlock()
 			p.metrics.QueueBytes.Add(size)
-			lifetime.Signal(p.wake)
+			jobs.Signal(p.wake)
 			return nil
 		}
 		if p.room == nil {

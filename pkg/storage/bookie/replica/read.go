@@ -12,7 +12,7 @@ import (
 	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/sys/bulk"
+	"geminga/pkg/storage/readlane"
 	"geminga/pkg/sys/sharedbuf"
 	"geminga/rpc/bookiepb"
 )
@@ -72,8 +72,8 @@ func (s *LedgerService) ServeRead(ctx context.Context, req *bookiepb.ReadRequest
 		return send(&bookiepb.ReadBody{Result: fault.Failure(err, "")})
 	}
 	answer := readAnswer{send: send, next: r.next}
-	bulk.Begin()
-	defer bulk.End()
+	readlane.BeginBulk()
+	defer readlane.EndBulk()
 	err := r.run(ctx, &answer)
 	r.cached.buf.Release()
 	answer.flush()
@@ -88,9 +88,9 @@ func (s *LedgerService) ServeRead(ctx context.Context, req *bookiepb.ReadRequest
 func (r *reading) run(ctx context.Context, answer *readAnswer) error {
 	yielded := 0
 	for r.next <= r.confirmed && r.more() && answer.err == nil {
-		if answer.sent-yielded >= bulk.Piece {
+		if answer.sent-yielded >= readlane.BulkPiece {
 			yielded = answer.sent
-			bulk.Yield()
+			readlane.YieldBulk()
 		}
 		at, err := r.find(ctx)
 		if err == nil {

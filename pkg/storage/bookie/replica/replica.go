@@ -22,7 +22,7 @@ import (
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -40,8 +40,8 @@ type Replica struct {
 	Backfiller  *mend.Backfiller
 	Proposer    *proposer
 	fullWait    fullFollowerWait
-	stopped     chan struct{}  // closed when the replica stops serving
-	Work        lifetime.Group // background work, which close waits for
+	stopped     chan struct{} // closed when the replica stops serving
+	Work        jobs.Group    // background work, which close waits for
 
 	stall stall // owned by the watchdog
 	rate  rate
@@ -158,7 +158,7 @@ func (g *Replica) Ended() bool {
 
 // UntilStopped returns a context that is cancelled when the replica stops.
 func (g *Replica) UntilStopped(ctx context.Context) (context.Context, context.CancelFunc) {
-	return lifetime.Until(ctx, g.stopped)
+	return jobs.Until(ctx, g.stopped)
 }
 
 func (g *Replica) close(ctx context.Context) {

@@ -15,7 +15,7 @@ import (
 	"geminga/pkg/storage/bookie/placement"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -159,7 +159,7 @@ func (set *Set) Drain(ctx context.Context) {
 	set.inParallel(func(g *Replica) {
 		g.Proposer.refuse()
 		// close answers the rest
-		_ = lifetime.While(ctx, 5*time.Millisecond, func() bool { return g.Leads() && g.Proposer.Pending() > 0 })
+		_ = jobs.While(ctx, 5*time.Millisecond, func() bool { return g.Leads() && g.Proposer.Pending() > 0 })
 		g.Transfer(ctx)
 	})
 }
@@ -182,7 +182,7 @@ func (set *Set) Close(ctx context.Context) {
 }
 
 // Wait returns when no recovery or removal is under way, or ctx ends.
-func (set *Set) Wait(ctx context.Context) { lifetime.WaitBy(ctx, set.wg.Wait) }
+func (set *Set) Wait(ctx context.Context) { jobs.WaitBy(ctx, set.wg.Wait) }
 
 // Sample samples the append rates. It returns fault.ErrStalled if a leader with work has applied nothing for StallTimeout.
 func (set *Set) Sample(now time.Time) error {
@@ -222,7 +222,7 @@ func (set *Set) startRemoval(id ledger.GroupID, remove func(ledger.GroupID) bool
 		s.removing = false
 		set.mu.Unlock()
 		if done { // else Run retries
-			lifetime.Signal(set.removed)
+			jobs.Signal(set.removed)
 		}
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"geminga/pkg/storage/bookie/groupstate"
 	"geminga/pkg/storage/bookie/raftnode"
 	"geminga/pkg/storage/bookie/reclaim"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // snapshotFactor bounds write amplification: the log must grow by this many times a snapshot's Cost.
@@ -145,7 +145,7 @@ func (g *Replica) freshSnapshot(ctx context.Context, least uint64) (*raft.Snapsh
 // TakeSnapshots snapshots the replicas that are due, until ctx ends. It replaces raft's trigger, which counts entries instead of
 // bytes.
 func (set *Set) TakeSnapshots(ctx context.Context) {
-	for lifetime.Pause(ctx, time.Second) == nil {
+	for jobs.Pause(ctx, time.Second) == nil {
 		for _, g := range set.All() {
 			trailing, due := g.snapshotDue(time.Now())
 			if !due {

@@ -14,7 +14,7 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/vfs"
-	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/jobs"
 )
 
 // replicaState is the lifecycle of a replica on this bookie.
@@ -198,17 +198,17 @@ func (set *Set) shutDown(ctx context.Context, g *Replica, cause error) bool {
 		switch err := g.Store.Clear(g.FSM.Logged()); {
 		case err == nil:
 			return true
-		case !fault.Judge(err).Transient():
+		case !fault.Judge(err).Retryable():
 			set.fail(err)
 			return false
-		case lifetime.Pause(ctx, mend.RepairRetry) != nil:
+		case jobs.Pause(ctx, mend.RepairRetry) != nil:
 			return false
 		}
 	}
 }
 
 func (set *Set) retry(ctx context.Context, id ledger.GroupID, from replicaState) {
-	for from.recovers() && lifetime.Pause(ctx, mend.RepairRetry) == nil {
+	for from.recovers() && jobs.Pause(ctx, mend.RepairRetry) == nil {
 		from = set.recover(ctx, id, from)
 	}
 }
@@ -244,5 +244,5 @@ func (set *Set) rebuild(ctx context.Context, id ledger.GroupID) bool {
 	}
 	set.deps.Log.Error("a damaged replica cannot be repaired", "group", id, "error", err)
 	// the read error may be transient
-	return errors.Is(errors.Join(err, cause), vfs.ErrUnreadable) && lifetime.Pause(ctx, readErrorRetry) == nil
+	return errors.Is(errors.Join(err, cause), vfs.ErrUnreadable) && jobs.Pause(ctx, readErrorRetry) == nil
 }

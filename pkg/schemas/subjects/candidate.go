@@ -1,0 +1,180 @@
+package subjects
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"geminga/pkg/messaging/schemaid"
+	"geminga/pkg/schemas/protofile"
+)
+
+// Request is a schema that a client brings for a subject.
+type Request struct {
+	Content
+	// In the mode IMPORT, ID is required, and the other two are optional.
+	ID      int32         `json:"id"`
+	Version int32         `json:"version"`
+	GUID    schemaid.GUID `json:"guid"`
+
+	Subject   string `json:"-"`
+	Normalize bool   `json:"-"`
+}
+
+// Candidate is a valid Request. It is for one goroutine.
+type Candidate struct {
+	Parsed *Parsed
+	Schema Schema // without an id, unless it is imported
+
+	version   Version
+	normalize bool
+	pinned    []*Schema           // what the references stood for when it was parsed
+	verdicts  map[direction]error // so that a transaction is repeated quickly
+}
+
+// Prepare parses a request.
+func (r *Registry) Prepare(ctx context.Context, s *State, req Request) (_ *Candidate, err error) {
+	c := &Candidate{
+		Schema:    Schema{Content: req.Content, ID: max(0, req.ID), Imported: req.ID > 0},
+		version:   Version{Subject: req.Subject, Number: max(0, req.Version)},
+		normalize: req.Normalize || *cmp.Or(s.InForce(req.Subject).Normalize, new(false)), verdicts: map[direction]error{},
+	}
+	if topic, ok := r.TopicOf(req.Subject); ok {
+		c.version.Topic = topic.String()
+	}
+	own := &c.Schema
+	own.Type, own.Text = cmp.Or(own.Type, Avro), strings.TrimPrefix(own.Text, "\ufeff")
+	if n := own.size(); n > MaxSchemaSize || strings.TrimSpace(own.Text) == "" {
+		return nil, fmt.Errorf("%w: it is empty, or has more than %d bytes", ErrInvalid, MaxSchemaSize)
+	}
+	if err := cmp.Or(c.pinReferences(s), sortObject(&own.Metadata, "metadata"), sortObject(&own.RuleSet, "ruleSet")); err != nil {
+		return nil, err
+	}
+	c.Parsed, err = r.parser.parse(ctx, s, own)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.identify(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if own.Imported {
+		own.GUID = cmp.Or(req.GUID, own.GUID)
+	}
+	return c, nil
+}
+
+func (c *Candidate) pinReferences(s *State) error {
+	c.Schema.References = slices.Clone(c.Schema.References)
+	for i := range c.Schema.References {
+		r := &c.Schema.References[i]
+		v, err := s.Version(strings.TrimPrefix(r.Subject, ":.:"), r.Version, true)
+		if err != nil {
+			return fmt.Errorf("%w: the reference %.200q: %s", ErrInvalid, r.Name, err.Error())
+		}
+		r.Subject, r.Version, c.pinned = v.Subject, v.Number, append(c.pinned, s.SchemaOf(v))
+	}
+	return nil
+}
+
+// checkReferences is for the state that the candidate is added to.
+func (c *Candidate) checkReferences(s *State) error {
+	for i, r := range c.Schema.References {
+		v, _ := s.Version(r.Subject, r.Version, c.Schema.Imported)
+		if v == nil || s.SchemaOf(v).Digest != c.pinned[i].Digest {
+			return fmt.Errorf("%w: the reference %.200q is to a version that has been deleted", ErrInvalid, r.Name)
+		}
+	}
+	return nil
+}
+
+// sortObject makes equal objects the same text, and an empty one none.
+func sortObject(text *json.RawMessage, name string) (err error) {
+	var object map[string]any
+	d := json.NewDecoder(bytes.NewReader(*text))
+	d.UseNumber()
+	if len(*text) > 0 && d.Decode(&object) != nil {
+		return fmt.Errorf("%w: %s must be an object", ErrInvalid, name)
+	}
+	*text = nil
+	if len(object) > 0 {
+		*text, err = json.Marshal(object)
+	}
+	return err
+}
+
+// identify sets the text that is stored, the digests and the GUID. An imported text stays, because its GUID depends on it.
+func (c *Candidate) identify() (err error) {
+	own, printed := &c.Schema, c.Schema.Text
+	var exact, normal string
+	switch p := c.Parsed; {
+	case p.Avro != nil:
+		printed, exact, normal = p.Avro.Printed, p.Avro.Printed, p.Avro.Printed
+	case p.JSON != nil && c.normalize:
+		printed, exact, normal = p.JSON.Sorted, p.JSON.Sorted, p.JSON.Sorted
+	case p.JSON != nil:
+		printed, exact, normal = p.JSON.Compact, p.JSON.Compact, p.JSON.Sorted
+	default:
+		exact, normal = p.Protobuf.Identity()
+		if protofile.IsSerialized(own.Text) {
+			own.Descriptor = own.Text
+			printed, err = p.Protobuf.Text()
+		}
+	}
+	if !own.Imported || own.Descriptor != "" {
+		own.Text = printed
+	}
+	own.Digest, own.Normal, own.GUID = own.digestWith(exact), own.digestWith(normal), own.guid()
+	return err
+}
+
+// digestWith is stored: never change how it is made.
+func (c Content) digestWith(text string) string {
+	references := slices.SortedStableFunc(slices.Values(c.References), func(a, b Reference) int {
+		return cmp.Compare(a.Name, b.Name)
+	})
+	h := sha256.New()
+	fmt.Fprintf(h, "%s %q %q %q", c.Type, text, c.Metadata, c.RuleSet)
+	for _, r := range references {
+		fmt.Fprintf(h, " %q %q %d", r.Name, r.Subject, r.Version)
+	}
+	return base64.RawStdEncoding.EncodeToString(h.Sum(nil))
+}
+
+// guid hashes text and references as Confluent's registry does.
+func (c Content) guid() schemaid.GUID {
+	b := []byte(c.Text)
+	for _, r := range c.References {
+		b = binary.BigEndian.AppendUint32(append(b, r.Name+r.Subject...), uint32(r.Version))
+	}
+	return md5.Sum(slices.Concat(b, c.Metadata, c.RuleSet))
+}
+
+// Find returns the version of the subject that has the candidate, or nil.
+func (c *Candidate) Find(s *State, deletedToo bool) *Version {
+	return c.find(s, deletedToo, c.normalize)
+}
+
+// LookUp is Find for a client that registers nothing. It cannot help how its Protobuf library prints maps.
+func (c *Candidate) LookUp(s *State, deletedToo bool) *Version {
+	return c.find(s, deletedToo, c.normalize || c.Schema.Type == Protobuf)
+}
+
+func (c *Candidate) find(s *State, deletedToo, normalized bool) (found *Version) {
+	for _, v := range slices.Backward(s.Versions(c.version.Subject, deletedToo)) {
+		switch stored := s.SchemaOf(v); {
+		case stored.Digest == c.Schema.Digest:
+			return v
+		case normalized && stored.Normal == c.Schema.Normal:
+			found = cmp.Or(found, v)
+		}
+	}
+	return found
+}

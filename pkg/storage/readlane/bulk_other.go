@@ -1,0 +1,5 @@
+//go:build !linux
+
+package readlane
+
+func newPoll() func() { return nil }
