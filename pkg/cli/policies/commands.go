@@ -68,12 +68,12 @@ func completeValue(name, typed string) (words []string, _ cobra.ShellCompDirecti
 }
 
 // named also knows the names of the admin REST.
-func named(name string) (policy, error) {
+func named(name string) (notation, error) {
 	table := all()
-	if i := slices.IndexFunc(table, func(p policy) bool { return p.name == name || strings.EqualFold(p.route, name) }); i >= 0 {
+	if i := slices.IndexFunc(table, func(p notation) bool { return p.name == name || strings.EqualFold(p.route, name) }); i >= 0 {
 		return table[i], nil
 	}
-	return policy{}, session.Fail(session.Usage, fmt.Errorf("there is no policy %q", name),
+	return notation{}, session.Fail(session.Usage, fmt.Errorf("there is no policy %q", name),
 		"geminga policies set --help lists them.")
 }
 
@@ -126,13 +126,13 @@ func listPolicies(ctx context.Context, c session.Call) error {
 
 // setting is a policy in a scope where it can be changed.
 type setting struct {
-	policy
+	notation
 	scope   adminclient.Scope
 	inForce adminclient.Policy
 }
 
 func find(ctx context.Context, c session.Call) (s setting, err error) {
-	s.policy, err = named(c.Args[1])
+	s.notation, err = named(c.Args[1])
 	if err != nil {
 		return s, err
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geminga/pkg/cli/units"
+	"geminga/pkg/messaging/policy"
 )
 
 // part is a field of a policy. The only part of a policy that is no object has neither name nor field.
@@ -22,11 +23,41 @@ type part struct {
 	print       func(v any) string // empty: leave the part out
 }
 
+func partOf(d policy.Part) (p part) {
+	switch d.Type {
+	case policy.TypeCount:
+		p = count()
+	case policy.TypeDuration:
+		p = duration(time.Duration(d.Unit))
+	case policy.TypeSize:
+		p = size(d.Unit)
+	case policy.TypeSwitch:
+		p = toggle()
+	case policy.TypeText:
+		p = freeText()
+	case policy.TypeChoice:
+		p = choice(d.Options)
+	case policy.TypeSet:
+		p = choice(d.Options).many()
+	}
+	p.name, p.field = d.Name, d.Key
+	if d.NoLimit != "" {
+		p = p.or(d.NoLimit, d.None)
+	}
+	if d.ZeroIsLimit {
+		p = p.withZero()
+	}
+	if d.Optional {
+		p = p.optional()
+	}
+	return p
+}
+
 // inUnits rounds up, so that no limit is stricter than it was asked for.
 func inUnits(n, unit int64) int64 { return n/unit + min(1, n%unit) }
 
-func duration(name, field string, unit time.Duration) part {
-	return part{name: name, field: field, form: "DURATION",
+func duration(unit time.Duration) part {
+	return part{form: "DURATION",
 		parse: func(text string) (any, error) {
 			d, err := units.ParseDuration(text)
 			return inUnits(int64(d), int64(unit)), err
@@ -37,8 +68,8 @@ func duration(name, field string, unit time.Duration) part {
 		}}
 }
 
-func size(name, field string, unit int64) part {
-	return part{name: name, field: field, form: "SIZE",
+func size(unit int64) part {
+	return part{form: "SIZE",
 		parse: func(text string) (any, error) {
 			n, err := units.ParseSize(text)
 			return inUnits(n, unit), err
@@ -46,8 +77,8 @@ func size(name, field string, unit int64) part {
 		print: func(v any) string { return units.Size(min(numberOf(v), math.MaxInt64/unit) * unit) }}
 }
 
-func count(name, field string) part {
-	return part{name: name, field: field, form: "NUMBER",
+func count() part {
+	return part{form: "NUMBER",
 		parse: func(text string) (any, error) {
 			if regexp.MustCompile(`^\d{1,3}([,_]\d{3})+$`).MatchString(text) {
 				text = strings.NewReplacer(",", "", "_", "").Replace(text)
@@ -92,11 +123,11 @@ func (p part) withZero() part {
 	return p
 }
 
-// optional is for a field that the broker fills in by itself while it is absent.
+// optional is for a field that the broker fills in by itself while it is absent, and for a switch that is rarely on.
 func (p part) optional() part {
 	show := p.print
 	p.print = func(v any) string {
-		if v == nil {
+		if v == nil || v == false {
 			return ""
 		}
 		return show(v)
@@ -104,8 +135,8 @@ func (p part) optional() part {
 	return p
 }
 
-func freeText(name, field, form string) part {
-	return part{name: name, field: field, form: form,
+func freeText() part {
+	return part{form: "NAME",
 		parse: func(text string) (any, error) { return text, nil },
 		print: func(v any) string {
 			text, _ := v.(string)
@@ -113,8 +144,8 @@ func freeText(name, field, form string) part {
 		}}
 }
 
-func toggle(name, field string) part {
-	return part{name: name, field: field, form: "on|off", words: []string{"on", "off"},
+func toggle() part {
+	return part{form: "on|off", words: []string{"on", "off"},
 		parse: func(text string) (any, error) {
 			i := slices.Index([]string{"on", "true", "yes", "off", "false", "no"}, strings.ToLower(text))
 			if i < 0 {
@@ -130,43 +161,28 @@ func toggle(name, field string) part {
 		}}
 }
 
-// quiet prints a switch only if it is on.
-func (p part) quiet() part {
-	show := p.print
-	p.print = func(v any) string { return strings.TrimSuffix(show(v), "off") }
-	return p
-}
-
-// choice takes each word followed by the broker's name for it. Both are understood.
-func choice(name, field string, pairs ...string) part {
-	p := part{name: name, field: field}
-	for pair := range slices.Chunk(pairs, 2) {
-		p.words = append(p.words, pair[0])
+// choice understands both the words and the broker's names for them.
+func choice(options []policy.Option) (p part) {
+	for _, o := range options {
+		p.words = append(p.words, o.Word)
 	}
 	p.form = strings.Join(p.words, "|")
 	p.parse = func(text string) (any, error) {
-		if i := slices.IndexFunc(pairs, func(word string) bool { return strings.EqualFold(word, text) }); i >= 0 {
-			return pairs[i|1], nil
+		for _, o := range options {
+			if strings.EqualFold(o.Word, text) || strings.EqualFold(o.Value, text) {
+				return o.Value, nil
+			}
 		}
 		return nil, fmt.Errorf("%q is not one of %s", text, strings.Join(p.words, ", "))
 	}
 	p.print = func(v any) string {
 		text, _ := v.(string)
-		if i := slices.Index(pairs, text); i >= 0 {
-			return pairs[i&^1]
+		if i := slices.IndexFunc(options, func(o policy.Option) bool { return o.Value == text }); i >= 0 {
+			return options[i].Word
 		}
 		return text
 	}
 	return p
-}
-
-// words is a choice of the broker's names, in lower case and with hyphens.
-func words(names ...string) part {
-	var pairs []string
-	for _, name := range names {
-		pairs = append(pairs, strings.ToLower(strings.ReplaceAll(name, "_", "-")), name)
-	}
-	return choice("", "", pairs...)
 }
 
 // many makes a list of a choice.

@@ -43,7 +43,7 @@ func numberOf(v any) int64 {
 }
 
 // print returns what parse reads.
-func (p policy) print(v value) string {
+func (p notation) print(v value) string {
 	if len(v) == 0 && p.defaults != "" {
 		return "not set"
 	}
@@ -54,7 +54,7 @@ func (p policy) print(v value) string {
 	return cmp.Or(shown, "not set")
 }
 
-func (p policy) printParts(v value) string {
+func (p notation) printParts(v value) string {
 	var shown []string
 	for _, part := range p.parts {
 		switch text := part.print(v[part.field]); {
@@ -69,7 +69,7 @@ func (p policy) printParts(v value) string {
 }
 
 // parse reads NAME=VALUE for some parts, of which the first needs no name. The others keep the values in force.
-func (p policy) parse(args []string, inForce []byte) (value, error) {
+func (p notation) parse(args []string, inForce []byte) (value, error) {
 	if p.off != "" && slices.Equal(args, []string{"off"}) {
 		return decode([]byte(p.off)), nil
 	}
@@ -101,7 +101,7 @@ func (p policy) parse(args []string, inForce []byte) (value, error) {
 }
 
 // form says how the policy is written.
-func (p policy) form() string {
+func (p notation) form() string {
 	if len(p.parts) == 1 {
 		return p.parts[0].form
 	}
@@ -116,7 +116,7 @@ func (p policy) form() string {
 }
 
 // tightens reports whether a change may delete what was kept before.
-func (p policy) tightens(before, after value) bool {
+func (p notation) tightens(before, after value) bool {
 	if p.bounds == nil {
 		return false
 	}

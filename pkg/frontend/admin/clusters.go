@@ -11,6 +11,8 @@ import (
 	"geminga/pkg/observe/health"
 )
 
+const noPeers = noEffect + "lookups are not redirected to other clusters"
+
 // clustersAPI serves the routes of clusters.
 type clustersAPI struct {
 	on       *adapter

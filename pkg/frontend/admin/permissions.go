@@ -10,7 +10,7 @@ import (
 )
 
 // withAuthorization begins the description of what has no effect without it.
-const withAuthorization = "for [authorization](../operating/authorization.md): "
+const withAuthorization = policy.WithAuthorization
 
 func (a *policiesAPI) permissionRoutes() (routes []route) {
 	const (

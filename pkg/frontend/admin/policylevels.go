@@ -53,7 +53,7 @@ func (sc policyScope) change(edit func(*policies)) error { return replyNoContent
 // Answers that are not JSON, although Pulsar says so.
 type (
 	rawText   string // text without quotes
-	noContent struct{}
+	noContent = policy.NoContent
 )
 
 // answer writes a value unless there is an error. nil is an empty body.

@@ -1,9 +1,6 @@
 package admin
 
 import (
-	"cmp"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -21,6 +18,12 @@ type policyInForce struct {
 	Path        string `json:"path,omitempty"`
 	Method      string `json:"method,omitempty"`
 	Parameter   string `json:"parameter,omitempty"` // of the query, if the value is not in the body
+
+	// For the console, which builds its forms from these.
+	Title string        `json:"title"`
+	Group policy.Group  `json:"group"`
+	Parts []policy.Part `json:"parts"`
+	Loses string        `json:"loses,omitempty"`
 }
 
 // policyLevel is what one level sets, and what is in force at it.
@@ -46,6 +49,9 @@ func (sc policyScope) levels() ([]policyLevel, error) {
 		return levels, err
 	}
 	own, applied, err = sc.read()
+	if own.InheritsRetention(applied.Retention) {
+		own.Retention = nil
+	}
 	return slices.Insert(levels, 0, policyLevel{"topic", own.Over(own.Globals()), applied}), err
 }
 
@@ -55,39 +61,39 @@ func servePoliciesInForce(sc policyScope) error {
 		return err
 	}
 	var shown []policyInForce
-	for _, row := range slices.Concat(storagePolicies(), offloadPolicies(), limitPolicies(), clientPolicies()) {
-		name := cmp.Or(row.ofNamespace.name, row.ofTopic.name)
-		switch {
-		case strings.Contains(name, "{"), sc.topic == nil && row.ofNamespace.name == "":
-		case name == "backlogQuota":
-			bySize, byAge := row.inForce(sc, levels, name, nil), row.inForce(sc, levels, name+"ByAge",
-				url.Values{"backlogQuotaType": {policy.QuotaOfAge}})
-			bySize.Description, byAge.Description = "the largest backlog, and what happens beyond",
-				"the oldest backlog, and what happens beyond"
-			shown = append(shown, bySize, byAge)
-		default:
-			shown = append(shown, row.inForce(sc, levels, name, nil))
+	for _, d := range policy.All() {
+		if d.Title != "" && (sc.topic != nil || d.Namespace.Exists()) {
+			shown = append(shown, sc.inForce(&d, levels))
 		}
 	}
 	return sc.answer(object{"policies": shown}, nil)
 }
 
-// inForce reads the policy as Pulsar's route does with this query.
-func (row *policyRow) inForce(sc policyScope, levels []policyLevel, name string, query url.Values) policyInForce {
-	sc.r = &http.Request{URL: &url.URL{RawQuery: query.Encode()}}
-	p := policyInForce{
-		Name: name, Description: strings.NewReplacer(withAuthorization, "", "`", "").Replace(row.description), Level: "broker",
-		Value: row.field.get(sc, &levels[0].applied), Inherited: row.field.get(sc, &levels[1].applied),
+func (sc policyScope) inForce(d *policy.Descriptor, levels []policyLevel) policyInForce {
+	key, query := sc.broker.ClusterName(), ""
+	if d.Key.IsQuota() {
+		key = string(d.Key)
 	}
-	if i := slices.IndexFunc(levels, func(l policyLevel) bool { return row.field.get(sc, &l.own) != nil }); i >= 0 {
+	if d.Key == policy.QuotaOfAge {
+		query = "?backlogQuotaType=" + key
+	}
+	p := policyInForce{
+		Name: d.Name(), Description: strings.NewReplacer(withAuthorization, "", "`", "").Replace(d.Description), Level: "broker",
+		Value: d.Get(&levels[0].applied, key), Inherited: d.Get(&levels[1].applied, key),
+		Title: d.Title, Group: d.Group, Parts: d.Parts, Loses: d.Loses,
+	}
+	if i := slices.IndexFunc(levels, func(l policyLevel) bool { return d.Get(&l.own, key) != nil }); i >= 0 {
 		p.Level = levels[i].name
 	}
-	root, set := pathAdmin+"/namespaces/"+escape(sc.namespace.Tenant)+"/"+escape(sc.namespace.Local()), row.ofNamespace
+	root, set := pathAdmin+"/namespaces/"+escape(sc.namespace.Tenant)+"/"+escape(sc.namespace.Local()), d.Namespace
 	if sc.topic != nil {
-		root, set = topicPath(sc.topic.Partitioned()), row.ofTopic
+		root, set = topicPath(sc.topic.Partitioned()), d.Topic
 	}
-	if set.name != "" {
-		p.Path, p.Method, p.Parameter = strings.TrimSuffix(root+"/"+set.name+"?"+query.Encode(), "?"), set.method, set.parameter
+	if set.Exists() {
+		p.Path, p.Method = root+"/"+set.Name+query, set.Method
+	}
+	if set.From == policy.FromQuery {
+		p.Parameter = set.Name
 	}
 	return p
 }

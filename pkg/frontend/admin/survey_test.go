@@ -9,6 +9,8 @@ import (
 
 	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/frontend/admin/overview"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/policy"
 	"geminga/pkg/testkit/brokertest"
 )
 
@@ -262,4 +264,33 @@ func TestPoliciesNameTheirLevels(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A topic that a Kafka client has made stores a retention of seven days, which is only a default.
+func TestTheDefaultRetentionOfAKafkaTopicYieldsItsLevel(t *testing.T) {
+	c := startTwoBrokers(t)
+	create := func(local string, configs map[string]string) {
+		c.must("PUT", "$T/"+local, "")
+		name, _ := naming.ParseTopicName(local)
+		err := c.brokers[0].Catalog.Policies.EditTopicPolicies(t.Context(), name, func(p *policies) {
+			p.Retention = &policy.Retention{Minutes: policy.DefaultKafkaMinutes, MB: -1}
+			p.Kafka = &policy.KafkaTopic{RetentionSource: policy.RetentionOfCreation, Configs: configs}
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := func(local, want string) {
+		t.Helper()
+		p := get[struct{ Policies []policyInForce }](c, "$G/policies/$P/"+local).Policies[0]
+		if got := fmt.Sprint(p.Name, " ", p.Level, " ", p.Value.(map[string]any)["retentionTimeInMinutes"]); got != want {
+			t.Errorf("%s: %s, want %s", local, got, want)
+		}
+	}
+	create("plain", nil)
+	create("own", map[string]string{policy.ConfigRetentionMs: "604800000"})
+	check("plain", "retention topic 10080")
+	c.must("POST", "$N/retention", `{"retentionTimeInMinutes":60,"retentionSizeInMB":100}`)
+	check("plain", "retention namespace 60")
+	check("own", "retention topic 10080")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -45,35 +46,44 @@ func among(what string, known []string, values ...string) error {
 	return nil
 }
 
+var (
+	subscriptionTypes     = []string{"Exclusive", "Shared", "Failover", "Key_Shared"}
+	subscriptionAuthModes = []string{"None", "Prefix"}
+)
+
 // MaxPartitions is the most that a topic can have.
 const MaxPartitions = 10_000
 
 // Check reports the first fault of what one level of a cluster sets.
 func (p *Policies) Check(cluster string) error {
 	_, noStrategy := ParseSchemaStrategy(string(cmp.Or(p.SchemaStrategy, SchemaUndefined)))
-	count := func(n *int32, name string) error { return atLeast(n, 0, name+" must be 0 or more") }
 	return cmp.Or(
 		refuseIf(noStrategy != nil, ErrMalformed, "%v", noStrategy),
 		among("strategy of automatic updates", slices.Sorted(maps.Keys(autoUpdateStrategyNames)), cmp.Or(p.AutoUpdateStrategy, "Full")),
-		among("subscription type", []string{"Exclusive", "Shared", "Failover", "Key_Shared"}, p.SubscriptionTypes...),
-		among("subscriptionAuthMode", []string{"None", "Prefix"}, cmp.Or(p.SubscriptionAuthMode, "None")),
-		count(p.MessageTTL, "messageTTL"),
-		count(p.MaxTopics, "maxTopicsPerNamespace"),
-		count(p.MaxProducers, "maxProducersPerTopic"),
-		count(p.MaxConsumers, "maxConsumersPerTopic"),
-		count(p.MaxConsumersPerSubscription, "maxConsumersPerSubscription"),
-		count(p.MaxSubscriptions, "maxSubscriptionsPerTopic"),
-		count(p.MaxUnackedPerConsumer, "maxUnackedMessagesPerConsumer"),
-		count(p.MaxUnackedPerSubscription, "maxUnackedMessagesPerSubscription"),
-		count(p.MaxMessageSize, "maxMessageSize"),
-		count(p.DeduplicationInterval, "deduplicationSnapshotInterval"),
-		atLeast(p.CompactionThreshold, 0, "compactionThreshold must be 0 or more"),
+		among("subscription type", subscriptionTypes, p.SubscriptionTypes...),
+		among("subscriptionAuthMode", subscriptionAuthModes, cmp.Or(p.SubscriptionAuthMode, "None")),
 		atLeast(p.SubscriptionExpiration, 0, "Invalid value for subscription expiration time"),
+		p.checkNumbers(),
 		p.Retention.check(), p.checkQuotas(), p.checkRates(), p.InactiveTopics.check(), p.DelayedDelivery.check(),
 		p.AutoTopicCreation.check(), p.Persistence.check(), p.Permissions.check(),
 		refuseIf(len(p.Replication) > 0 && !slices.Contains(p.Replication, cluster), ErrOutOfRange,
 			"the replication clusters %.100q must include this cluster, %q: to give up its topics, delete them", p.Replication, cluster),
 	)
+}
+
+// checkNumbers refuses a negative value of each policy that is a single number, and has 0 for "no limit".
+func (p *Policies) checkNumbers() error {
+	all := All()
+	for i := range all {
+		d := &all[i]
+		if len(d.Parts) != 1 || d.Parts[0].NoLimit == "" || d.Parts[0].None != 0 {
+			continue
+		}
+		if n := reflect.Indirect(reflect.ValueOf(d.Get(p, ""))); n.CanInt() && n.Int() < 0 {
+			return &refusal{ErrOutOfRange, d.Name() + " must be 0 or more"}
+		}
+	}
+	return nil
 }
 
 func (r *Retention) check() error {

@@ -3,5 +3,6 @@
 //
 //	the topic's ──Over──▶ the namespace's ──Over──▶ the broker's settings
 //
-// The package is pure. pkg/broker stores, watches and enforces policies; pkg/frontend/admin has a route for each.
+// The package is pure. pkg/broker stores, watches and enforces policies; each has a row in table.go, from which its REST routes,
+// its command, its form in the console and its migration are made.
 package policy

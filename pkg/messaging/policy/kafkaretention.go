@@ -57,6 +57,18 @@ func (p Policies) WithOperatorsRetention(operators func() *Retention) Policies {
 	return p
 }
 
+// InheritsRetention reports that the retention in these policies of a topic is only our default for Kafka's topics, and that
+// WithOperatorsRetention has replaced it with the one that is in force.
+func (p Policies) InheritsRetention(inForce *Retention) bool {
+	if p.Retention == nil || inForce == nil || *p.Retention == *inForce {
+		return false
+	}
+	k := cmp.Or(p.Kafka, &KafkaTopic{})
+	_, hasTime := k.Configs[ConfigRetentionMs]
+	_, hasSize := k.Configs[ConfigRetentionBytes]
+	return !hasTime && !hasSize && p.Retention.Minutes == DefaultKafkaMinutes && p.Retention.MB < 0
+}
+
 // retentionBeside replaces the halves of a topic's retention that are our default. isKafkas says that the result is a client's,
 // or all our default.
 func (k *KafkaTopic) retentionBeside(own Retention, operators *Retention) (_ Retention, isKafkas bool) {

@@ -146,7 +146,8 @@ func TestWhichSchemasAreEqual(t *testing.T) {
 // A move that a released build has begun is found again by these keys and this digest.
 func TestTheJournalKeepsItsFormat(t *testing.T) {
 	p := arrivedPartition()
-	r := record{Source: "old", Kind: kindPolicy, On: onPulsar, Owner: "acme/shop", Place: policyTable[1].at(p.topic.scope())}
+	at := policyOf("backlog_quota_map").at(p.topic.scope())
+	r := record{Source: "old", Kind: kindPolicy, On: onPulsar, Owner: "acme/shop", Place: at}
 	if got := r.key() + " " + digest(p.topic.namespace); got != "45068de66a52b5df4834 290ace5b68ca21d5f72a" {
 		t.Error(got)
 	}

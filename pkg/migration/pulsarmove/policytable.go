@@ -2,25 +2,18 @@ package pulsarmove
 
 import (
 	"cmp"
+	descriptors "geminga/pkg/messaging/policy"
 	"strconv"
-)
-
-// quotaType is one of the two kinds of backlog quota.
-type quotaType string
-
-const (
-	sizeQuota quotaType = "destination_storage"
-	ageQuota  quotaType = "message_age"
 )
 
 // policy is a row of policyTable.
 type policy struct {
 	field                string // in a namespace's policies; empty: only topics have it
 	ofNamespace, ofTopic route
-	byCluster            bool        // the field is a map by the cluster's name
-	quota                quotaType   // the field is a map by this
-	shownUnset           policyValue // what Pulsar shows for "not set"
-	local                bool        // a topic has no global value
+	byCluster            bool            // the field is a map by the cluster's name
+	quota                descriptors.Key // the field is a map by this
+	shownUnset           policyValue     // what Pulsar shows for "not set"
+	local                bool            // a topic has no global value
 
 	// off is the value that keeps a policy from costing a message or stopping the replicators. Geminga has it until the move is
 	// finished.
@@ -47,77 +40,76 @@ const (
 	typesField            = "subscription_types_enabled"
 )
 
-// policyTable has retention before the quotas, which must fit into it.
-var policyTable = []policy{
-	{field: retentionField, ofNamespace: post("retention"), ofTopic: post("retention"),
-		off: valueOf(retention{-1, -1}), byDefault: defaultRetention},
-	{field: "backlog_quota_map", quota: sizeQuota, ofNamespace: post("backlogQuota"), ofTopic: post("backlogQuota"),
-		off: noQuota(), limits: func(v policyValue) bool { return decoded[quota](v).Bytes > 0 }, byDefault: defaultSizeQuota},
-	{field: "backlog_quota_map", quota: ageQuota, ofNamespace: post("backlogQuota"), ofTopic: post("backlogQuota"),
-		off: noQuota(), limits: func(v policyValue) bool { return decoded[quota](v).Seconds > 0 }, byDefault: defaultAgeQuota},
-	{field: "message_ttl_in_seconds", ofNamespace: post("messageTTL"), ofTopic: byQuery("messageTTL"),
-		off: valueOf(0), limits: isPositive, byDefault: count("ttlDurationDefaultInSeconds")},
-	{field: "subscription_expiration_time_minutes",
-		ofNamespace: post("subscriptionExpirationTime"), ofTopic: byQuery("subscriptionExpirationTime"),
-		off: valueOf(0), limits: isPositive, byDefault: count("subscriptionExpirationTimeMinutes")},
-	{field: "inactive_topic_policies", ofNamespace: post("inactiveTopicPolicies"), ofTopic: post("inactiveTopicPolicies"),
-		off: defaultInactiveTopics(nil), byDefault: defaultInactiveTopics},
-	{field: "publishMaxMessageRate", byCluster: true, ofNamespace: post("publishRate"), ofTopic: post("publishRate"),
-		off: valueOf(publishRate{-1, -1})},
-	{field: "max_topics_per_namespace", ofNamespace: post("maxTopicsPerNamespace"), off: valueOf(0)},
-	{field: maxSubscriptionsField, ofNamespace: post("maxSubscriptionsPerTopic"), ofTopic: post("maxSubscriptionsPerTopic"),
-		off: valueOf(0)},
-	{ofTopic: post("maxMessageSize"), off: valueOf(0)},
+// policyTable has what the migration copies or reports: the policies that have an effect in Geminga, and specialCases.
+var policyTable = makePolicyTable()
 
-	{field: "compaction_threshold", ofNamespace: put("compactionThreshold"), ofTopic: post("compactionThreshold")},
-	{field: "topicDispatchRate", byCluster: true, ofNamespace: post("dispatchRate"), ofTopic: post("dispatchRate")},
-	{field: "subscriptionDispatchRate", byCluster: true,
-		ofNamespace: post("subscriptionDispatchRate"), ofTopic: post("subscriptionDispatchRate")},
-	{field: "replicatorDispatchRate", byCluster: true, ofNamespace: post("replicatorDispatchRate"),
-		ofTopic: post("replicatorDispatchRate")},
-	{field: "clusterSubscribeRate", byCluster: true, ofNamespace: post("subscribeRate"), ofTopic: post("subscribeRate")},
-	{field: "max_producers_per_topic", ofNamespace: post("maxProducersPerTopic"), ofTopic: post("maxProducers")},
-	{field: maxConsumersField, ofNamespace: post("maxConsumersPerTopic"), ofTopic: post("maxConsumers")},
-	{field: "max_consumers_per_subscription", ofNamespace: post("maxConsumersPerSubscription"),
-		ofTopic: post("maxConsumersPerSubscription")},
-	{field: "max_unacked_messages_per_consumer",
-		ofNamespace: post("maxUnackedMessagesPerConsumer"), ofTopic: post("maxUnackedMessagesOnConsumer")},
-	{field: "max_unacked_messages_per_subscription",
-		ofNamespace: post("maxUnackedMessagesPerSubscription"), ofTopic: post("maxUnackedMessagesOnSubscription")},
-	{field: "deduplicationEnabled", ofNamespace: post("deduplication"), ofTopic: post("deduplicationEnabled"),
-		byDefault: flag("brokerDeduplicationEnabled")},
-	{field: "deduplicationSnapshotIntervalSeconds",
-		ofNamespace: post("deduplicationSnapshotInterval"), ofTopic: post("deduplicationSnapshotInterval")},
-	{field: "delayed_delivery_policies", ofNamespace: post("delayedDelivery"), ofTopic: post("delayedDelivery"),
-		byDefault: defaultDelayedDelivery},
-	{field: "autoTopicCreationOverride", ofNamespace: post("autoTopicCreation"), byDefault: defaultTopicCreation},
-	{field: "autoSubscriptionCreationOverride", ofNamespace: post("autoSubscriptionCreation"),
-		ofTopic: post("autoSubscriptionCreation"),
-		byDefault: func(s settings) policyValue {
+func makePolicyTable() (table []policy) {
+	special := specialCases()
+	for _, d := range descriptors.All() {
+		p, isSpecial := special[d.Name()]
+		if d.Title == "" && !isSpecial {
+			continue
+		}
+		p.ofNamespace, p.ofTopic = routeOf(d.Namespace), routeOf(d.Topic)
+		p.byCluster, p.local = d.Key == descriptors.ByCluster, p.local || d.Topic.Local
+		if d.Namespace.Exists() {
+			p.field = cmp.Or(p.field, d.JSONName())
+		}
+		if d.Key.IsQuota() {
+			p.quota = d.Key
+		}
+		table = append(table, p)
+	}
+	return append(table, policy{
+		field: "resource_group_name", ofNamespace: post("resourcegroup"), lacks: "there are no resource groups",
+	})
+}
+
+func routeOf(r descriptors.Route) route {
+	return route{method: r.Method, name: r.Name, inQuery: r.From == descriptors.FromQuery}
+}
+
+// specialCases are the policies that are not simply copied, by the names of their descriptors.
+func specialCases() map[string]policy {
+	return map[string]policy{
+		"retention": {off: valueOf(retention{-1, -1}), byDefault: defaultRetention},
+		"backlogQuota": {
+			off: noQuota(), limits: func(v policyValue) bool { return decoded[quota](v).Bytes > 0 }, byDefault: defaultSizeQuota,
+		},
+		"backlogQuotaByAge": {
+			off: noQuota(), limits: func(v policyValue) bool { return decoded[quota](v).Seconds > 0 }, byDefault: defaultAgeQuota,
+		},
+		"messageTTL":                 {off: valueOf(0), limits: isPositive, byDefault: count("ttlDurationDefaultInSeconds")},
+		"subscriptionExpirationTime": {off: valueOf(0), limits: isPositive, byDefault: count("subscriptionExpirationTimeMinutes")},
+		"inactiveTopicPolicies":      {off: defaultInactiveTopics(nil), byDefault: defaultInactiveTopics},
+		"publishRate":                {off: valueOf(publishRate{-1, -1})},
+		"maxTopicsPerNamespace":      {off: valueOf(0)},
+		"maxSubscriptionsPerTopic":   {off: valueOf(0)},
+		"maxMessageSize":             {off: valueOf(0)},
+
+		"deduplication":     {byDefault: flag("brokerDeduplicationEnabled")},
+		"delayedDelivery":   {byDefault: defaultDelayedDelivery},
+		"autoTopicCreation": {byDefault: defaultTopicCreation},
+		"autoSubscriptionCreation": {byDefault: func(s settings) policyValue {
 			return valueOf(subscriptionCreation{s.on("allowAutoSubscriptionCreation")})
 		}},
-	{field: typesField, ofNamespace: post("subscriptionTypesEnabled"), ofTopic: post("subscriptionTypesEnabled")},
-	{field: "encryption_required", ofNamespace: post("encryptionRequired"), shownUnset: valueOf(false)},
-	{field: "subscription_auth_mode", ofNamespace: post("subscriptionAuthMode"), shownUnset: valueOf("None")},
-	{field: strategyField, ofNamespace: put("schemaCompatibilityStrategy"), ofTopic: put("schemaCompatibilityStrategy"),
-		shownUnset: valueOf("UNDEFINED"), local: true,
-		byDefault: func(s settings) policyValue { return valueOf(s.text("schemaCompatibilityStrategy")) }},
-	{field: "schema_auto_update_compatibility_strategy", ofNamespace: put("schemaAutoUpdateCompatibilityStrategy")},
-	{field: "is_allow_auto_update_schema", ofNamespace: post("isAllowAutoUpdateSchema"),
-		byDefault: flag("isAllowAutoUpdateSchemaEnabled")},
-	{field: "schema_validation_enforced", ofNamespace: post("schemaValidationEnforced"), ofTopic: post("schemaValidationEnforced"),
-		shownUnset: valueOf(false), local: true, byDefault: flag("isSchemaValidationEnforced")},
+		"encryptionRequired":   {shownUnset: valueOf(false)},
+		"subscriptionAuthMode": {shownUnset: valueOf("None")},
+		"schemaCompatibilityStrategy": {
+			shownUnset: valueOf("UNDEFINED"),
+			byDefault:  func(s settings) policyValue { return valueOf(s.text("schemaCompatibilityStrategy")) },
+		},
+		"isAllowAutoUpdateSchema":  {byDefault: flag("isAllowAutoUpdateSchemaEnabled")},
+		"schemaValidationEnforced": {shownUnset: valueOf(false), local: true, byDefault: flag("isSchemaValidationEnforced")},
 
-	{field: "persistence", ofNamespace: post("persistence"), ofTopic: post("persistence"), lacks: noQuorums},
-	{field: "offload_policies", ofNamespace: post("offloadPolicies"), ofTopic: post("offloadPolicies"), lacks: noOffload},
-	{field: "offload_threshold", ofNamespace: post("offloadThreshold"), shownUnset: valueOf(-1), lacks: noOffload},
-	{field: "offload_threshold_in_seconds", ofNamespace: post("offloadThresholdInSeconds"), shownUnset: valueOf(-1),
-		lacks: noOffload},
-	{field: "offload_deletion_lag_ms", ofNamespace: post("offloadDeletionLagMs"), lacks: noOffload},
-	{field: "resource_group_name", ofNamespace: post("resourcegroup"), lacks: "there are no resource groups"},
-	{field: "entryFilters", ofNamespace: post("entryFilters"), ofTopic: post("entryFilters"),
-		lacks: "there are no entry filters, so consumers get every message"},
-	{ofTopic: post("shadowTopics"), local: true, lacks: "there are no shadow topics"},
+		"persistence":               {lacks: noQuorums},
+		"offloadPolicies":           {lacks: noOffload},
+		"offloadThreshold":          {shownUnset: valueOf(-1), lacks: noOffload},
+		"offloadThresholdInSeconds": {shownUnset: valueOf(-1), lacks: noOffload},
+		"offloadDeletionLagMs":      {lacks: noOffload},
+		"entryFilters":              {field: "entryFilters", lacks: "there are no entry filters, so consumers get every message"},
+		"shadowTopics":              {local: true, lacks: "there are no shadow topics"},
+	}
 }
 
 // policyOf returns the first row with a field; nil if there is none.

@@ -17,9 +17,8 @@ type route struct {
 	inQuery      bool // the value is a parameter of the route's name, and not the body
 }
 
-func post(name string) route    { return route{method: http.MethodPost, name: name} }
-func put(name string) route     { return route{method: http.MethodPut, name: name} }
-func byQuery(name string) route { return route{method: http.MethodPost, name: name, inQuery: true} }
+func post(name string) route { return route{method: http.MethodPost, name: name} }
+func put(name string) route  { return route{method: http.MethodPut, name: name} }
 
 func (r route) exists() bool { return r != route{} }
 

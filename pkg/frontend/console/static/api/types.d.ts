@@ -251,6 +251,23 @@ export interface Policy {
   path?: string;
   method?: string;
   parameter?: string;
+  title: string;
+  group: string;
+  parts: PolicyPart[];
+  loses?: string;
+}
+
+/** A field of a policy's value; see Part in pkg/messaging/policy. */
+export interface PolicyPart {
+  key: string;
+  label?: string;
+  hint?: string;
+  type: 'count' | 'duration' | 'size' | 'switch' | 'text' | 'choice' | 'set';
+  unit?: number;
+  options?: { value: string }[];
+  initial?: number | boolean;
+  noLimit?: string;
+  none: number;
 }
 
 export interface Schema {

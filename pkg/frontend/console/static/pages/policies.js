@@ -1,19 +1,15 @@
 import { change, getPolicies } from '../api/admin.js';
 import { h, render, valueOf } from '../lib/dom.js';
 import { sentence } from '../lib/format.js';
-import { isJSON } from '../lib/json.js';
 import { setQuery } from '../lib/links.js';
 import { confirmAction, formDialog } from '../ui/dialog.js';
-import { checkbox, field, input, searchBox, select, textArea } from '../ui/form.js';
+import { checkbox, field, input, searchBox, select } from '../ui/form.js';
 import { badge, button, card, empty, loading, muted, notice, row } from '../ui/parts.js';
 import { table } from '../ui/table.js';
-import { kinds, others } from './policy-kinds.js';
+import { kindOf } from './policy-kinds.js';
 
 /** @import { Policy } from '../api/types.js' */
 /** @import { Kind, Part } from './policy-kinds.js' */
-
-/** @type {(policy: Policy) => Kind} */
-const kindOf = ({ name }) => kinds[name] ?? { title: name, group: others };
 
 /**
  * @param {unknown} value
@@ -31,7 +27,7 @@ const describe = (/** @type {Policy} */ policy) => sentence(policy.description.r
  * @param {unknown} value
  */
 function inWords(policy, value) {
-  return kindOf(policy).words?.(partsOf(value)) ?? (typeof value === 'string' ? value : value === null ? 'Not set' : JSON.stringify(value));
+  return kindOf(policy).words(partsOf(value));
 }
 
 /**
@@ -40,7 +36,9 @@ function inWords(policy, value) {
  */
 function partField({ key, label, initial, options, hint }, value = initial) {
   if (typeof initial === 'boolean') return checkbox(`part ${key}`, label, Boolean(value));
-  return field(label, options ? select(`part ${key}`, options, String(value)) : input(`part ${key}`, { type: 'number', required: true, value: Number(value) }), hint);
+  if (options) return field(label, select(`part ${key}`, options, String(value)), hint);
+  if (typeof initial === 'string') return field(label, input(`part ${key}`, { value: String(value) }), hint);
+  return field(label, input(`part ${key}`, { type: 'number', required: true, value: Number(value) }), hint);
 }
 
 /**
@@ -49,10 +47,6 @@ function partField({ key, label, initial, options, hint }, value = initial) {
  * @returns {unknown}
  */
 function entered({ parts, value: make }, values) {
-  if (!parts) {
-    if (!isJSON(values('json'))) throw new Error('That is not JSON.');
-    return JSON.parse(values('json'));
-  }
   const value = Object.fromEntries(parts.map(({ key, initial }) => {
     const text = values(`part ${key}`);
     return [key, typeof initial === 'number' ? Number(text) : typeof initial === 'boolean' ? Boolean(text) : text];
@@ -66,14 +60,14 @@ function entered({ parts, value: make }, values) {
  * @param {() => void} done
  */
 function edit(policy, level, done) {
-  const { title, parts, destroys, hasMoreFields } = kindOf(policy);
-  const { path = '', method = 'POST', parameter } = policy;
+  const { parts, hasMoreFields } = kindOf(policy);
+  const { title, loses, path = '', method = 'POST', parameter } = policy;
   formDialog({
     title, verb: `Set for the ${level}`, done,
     fields: [
       h('p', { class: 'muted' }, describe(policy)),
-      destroys && notice('warn', destroys),
-      parts?.map((part) => partField(part, partsOf(policy.value)[part.key])) ?? field('Value as JSON', textArea('json', JSON.stringify(policy.value, null, 2), { rows: 6 })),
+      loses && notice('warn', loses),
+      parts.map((part) => partField(part, partsOf(policy.value)[part.key])),
     ],
     async submit(values) {
       const given = entered(kindOf(policy), values);
@@ -90,11 +84,11 @@ function edit(policy, level, done) {
  * @param {() => void} done
  */
 function inherit(policy, level, done) {
-  const { title, destroys } = kindOf(policy);
+  const { title, loses } = policy;
   confirmAction({
     title: `${title}: use the inherited value`, verb: 'Remove', done,
     destroys: [`the ${level}’s own value: ${inWords(policy, policy.value)}`],
-    text: [`In force will be: ${inWords(policy, policy.inherited)}. `, destroys],
+    text: [`In force will be: ${inWords(policy, policy.inherited)}. `, loses],
     async submit() {
       await change('DELETE', policy.path ?? '');
       return `${title}: ${inWords(policy, policy.inherited)}.`;
@@ -120,24 +114,24 @@ export function policies(page, level, scope) {
 
   /** @type {import('../ui/table.js').Column<Policy>[]} */
   const columns = [
-    { title: 'Policy', kind: 'main', cell: (p) => [kindOf(p).title, ' ', h('small', { class: 'wide' }, describe(p))] },
+    { title: 'Policy', kind: 'main', cell: (p) => [p.title, ' ', h('small', { class: 'wide' }, describe(p))] },
     { title: 'In force', kind: 'text', cell: (p) => (p.level === 'broker' ? inWords(p, p.value) : h('strong', {}, inWords(p, p.value))) },
     { title: 'Set by', cell: (p) => badge(p.level, p.level === level ? 'accent' : p.level === 'broker' ? 'plain' : 'good') },
     {
       title: 'Actions',
       kind: 'tools',
       cell: (p) => p.path && [
-        p.level === level && button('Inherit', () => inherit(p, level, refresh), { kind: 'small quiet', 'aria-label': `Inherit ${kindOf(p).title}` }),
-        button('Edit', () => edit(p, level, refresh), { kind: 'small quiet', 'aria-label': `Edit ${kindOf(p).title}` }),
+        p.level === level && button('Inherit', () => inherit(p, level, refresh), { kind: 'small quiet', 'aria-label': `Inherit ${p.title}` }),
+        button('Edit', () => edit(p, level, refresh), { kind: 'small quiet', 'aria-label': `Edit ${p.title}` }),
       ],
     },
   ];
 
   function draw() {
-    const found = all.filter((p) => `${kindOf(p).title} ${p.name} ${p.description}`.toLowerCase().includes(search.trim().toLowerCase()));
-    const groups = [...new Set(found.map((p) => kindOf(p).group))];
+    const found = all.filter((p) => `${p.title} ${p.name} ${p.description}`.toLowerCase().includes(search.trim().toLowerCase()));
+    const groups = [...new Set(found.map((p) => p.group))];
     render(body, groups.length === 0 && card('', '', empty('search', 'No policy matches')), groups.map((group) => card(group, '',
-      table({ label: group, kind: 'policies', columns, key: (p) => p.name, rows: found.filter((p) => kindOf(p).group === group) }))));
+      table({ label: group, kind: 'policies', columns, key: (p) => p.name, rows: found.filter((p) => p.group === group) }))));
   }
 
   const box = searchBox('Search policies', search, (event) => {
