@@ -89,7 +89,7 @@ func (c *Conn) mayPublish(lt *serving.Loaded, messages, bytes int) bool {
 		if l.Limits() && !l.Pass((*resumeTask)(c), c.wokenBy == l, now) {
 			c.waitingFor, c.wokenBy = l, nil
 			c.throttle(c.throttleFor(l))
-			lt.RateLimited.Add(1)
+			lt.Limit.Throttled.Add(1)
 			return false
 		}
 	}

@@ -141,7 +141,7 @@ func (m *Messages) FindInBacklog(ctx context.Context, name naming.TopicName, sub
 	}
 	return m.findEntry(ctx, name, func(lt *Loaded, done func(ledger.Position, error)) {
 		lt.Topic.Subscriptions().FindInBacklog(subscription, n, func(p ledger.Position, err error) {
-			if !errors.Is(err, refusal.ErrNoSubscription) || !lt.policies.Load().AutoSubscriptionCreation.Allow {
+			if !errors.Is(err, refusal.ErrNoSubscription) || !lt.Policies().AutoSubscriptionCreation.Allow {
 				done(p, err)
 				return
 			}

@@ -3,11 +3,26 @@ package serving
 import (
 	"cmp"
 	"math"
+	"sync/atomic"
 	"time"
 
+	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/topics/topic"
 )
+
+// topicPolicies are the policies in force for a topic. Its methods combine them with the broker's settings, and need no open
+// topic, so the sweeper uses them too. Any goroutine.
+type topicPolicies struct {
+	topics *Registry
+	name   naming.TopicName
+
+	inForce      atomic.Pointer[policy.Policies] // set before the topic serves
+	deduplicates bool                            // as of the topic's opening; a change reopens it
+}
+
+// Policies returns those in force. Any goroutine.
+func (lt *Loaded) Policies() *policy.Policies { return lt.policies.inForce.Load() }
 
 // ApplyPolicies has the open topics apply the records of policies that have these keys; with nil, all topics apply all.
 func (ts *Registry) ApplyPolicies(keys []string) {
@@ -31,9 +46,9 @@ func (lt *Loaded) applyPolicies() {
 		return
 	}
 	if p, ok := ts.catalog.CachedPolicies(lt.Name); ok {
-		lt.policies.Store(&p)
+		lt.policies.inForce.Store(&p)
 	}
-	p := lt.policies.Load()
+	p := lt.Policies()
 	rate := ts.dynamic.Load().PublishRate
 	if r := p.PublishRate[ts.opts.ClusterName]; r != nil {
 		rate = Rate{Messages: max(0, r.Messages), Bytes: max(0, r.Bytes)}
@@ -42,12 +57,12 @@ func (lt *Loaded) applyPolicies() {
 	offloading := lt.Topic.Offload().Rules()
 	options := lt.options(p)
 	lt.Topic.Configure(options)
-	lt.Topic.Trimmer().SetRetention(lt.retention())
+	lt.Topic.Trimmer().SetRetention(lt.policies.retention())
 	lt.applyReplication()
 	if lt.Topic.Offload().Rules() != offloading {
 		lt.offload(func(bool) {})
 	}
-	if lt.Name.IsPersistent() && *p.Deduplication != lt.deduplicates || options.ImportsFrom == "" && lt.Topic.Kafka().OwesGap() {
+	if lt.Name.IsPersistent() && *p.Deduplication != lt.policies.deduplicates || options.ImportsFrom == "" && lt.Topic.Kafka().OwesGap() {
 		// A topic recovers its producers' sequence ids when it opens, and leaves the gap of a restore.
 		lt.Topic.EndDispatch(func() { ts.unload(lt, func(error) {}) })
 	}
@@ -73,7 +88,7 @@ func (lt *Loaded) options(p *policy.Policies) topic.Options {
 	if bytes := p.CompactionThreshold; bytes != nil {
 		o.CompactionThreshold = *bytes
 	}
-	lt.setKafkaOptions(&o, p)
+	lt.policies.setKafkaOptions(&o, p)
 	lt.setDispatchRates(&o, p)
 	o.Offload = lt.topics.opts.Stores.OffloadRules(p)
 	if d := p.DelayedDelivery; d != nil {
@@ -84,7 +99,7 @@ func (lt *Loaded) options(p *policy.Policies) topic.Options {
 	if seconds := p.DeduplicationInterval; seconds != nil { // 0: only by the number of entries
 		o.Dedup.SnapshotInterval = cmp.Or(time.Duration(*seconds)*time.Second, math.MaxInt64)
 	}
-	o.Dedup.Enabled = lt.deduplicates
-	lt.setBacklogRules(&o.Backlog, p)
+	o.Dedup.Enabled = lt.policies.deduplicates
+	lt.policies.setBacklogRules(&o.Backlog, p)
 	return o
 }

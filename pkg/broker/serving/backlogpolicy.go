@@ -10,14 +10,14 @@ import (
 )
 
 // retention is how long, and up to what size, acknowledged messages are kept.
-func (lt *Loaded) retention() (time.Duration, int64) {
-	if _, moving := markOf(lt.policies.Load()); moving {
+func (tp *topicPolicies) retention() (time.Duration, int64) {
+	if _, moving := markOf(tp.inForce.Load()); moving {
 		return -1, -1
 	}
-	if r := lt.policies.Load().Retention; r != nil {
+	if r := tp.inForce.Load().Retention; r != nil {
 		return r.Time(), r.Bytes()
 	}
-	return lt.topics.opts.Ledger.RetentionTime, lt.topics.opts.Ledger.RetentionBytes
+	return tp.topics.opts.Ledger.RetentionTime, tp.topics.opts.Ledger.RetentionBytes
 }
 
 // MayDelete is false at startup, until the watches have delivered all stored settings and policies. Until then a topic follows
@@ -26,9 +26,9 @@ func (ts *Registry) MayDelete() bool {
 	return ts.meta.Watch == nil || ts.opts.KnowsAllSettings() && ts.catalog.KnowsAllPolicies()
 }
 
-func (lt *Loaded) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
+func (tp *topicPolicies) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
 	r.KafkaRetention = p.Kafka != nil && p.Kafka.OwnsRetention
-	if !lt.topics.MayDelete() {
+	if !tp.topics.MayDelete() {
 		return
 	}
 	// With cleanup.policy=compact alone, retention deletes nothing that Kafka's consumers read.
@@ -39,7 +39,7 @@ func (lt *Loaded) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
 	if p.SubscriptionExpiration != nil {
 		r.SubscriptionExpiration = policy.Duration(int64(*p.SubscriptionExpiration), time.Minute)
 	}
-	if lt.topics.catalog.Scalable.Covers(lt.Name) { // a cursor is idle there while its consumers read the segments before it
+	if tp.topics.catalog.Scalable.Covers(tp.name) { // a cursor is idle there while its consumers read the segments before it
 		r.SubscriptionExpiration = 0
 	}
 	if q := p.BacklogQuotas[policy.QuotaOfSize]; q != nil {

@@ -128,7 +128,7 @@ func (k *Consumer) checkSchema() {
 // register connects the consumer, on the topic's executor.
 func (k *Consumer) register(probed bool) {
 	lt, r := k.Loaded, k.request
-	r.Existing, r.Schema = !lt.policies.Load().AutoSubscriptionCreation.Allow, nil
+	r.Existing, r.Schema = !lt.Policies().AutoSubscriptionCreation.Allow, nil
 	r.RepeatsAcks = lt.Name.IsSegment() || IsV5(r.ConsumerName, r.Metadata)
 	if !k.joined && k.askScalableTopic(probed) {
 		return

@@ -78,7 +78,7 @@ func (ts *Registry) trySendDeadLetters(ctx context.Context, lt *Loaded, group st
 	if open != lt {
 		return errClosedMeanwhile
 	}
-	age, bytes := lt.retention()
+	age, bytes := lt.policies.retention()
 	from := DeadLetterSource{Partition: p, Group: group, Topic: lt.Name, Log: lt.shareLog(log), Retains: age != 0 && bytes != 0}
 	return (*groups).SendDeadLetters(ctx, from)
 }
@@ -152,7 +152,7 @@ func (s *deadLetterSink) publish(p *Producer, entries [][]byte, chunked bool) {
 		if chunked {
 			m.Chunk, m.PublishTime = true, uint64(entryformat.PublishTime(entry))
 		} else {
-			k := lt.policies.Load().Kafka
+			k := lt.Policies().Kafka
 			m.Messages, m.AppendTime = kafkabatch.HeaderOf(entry).Records, k != nil && k.AppendTime
 		}
 		lt.In.Add(int64(m.Messages), int64(len(entry)))

@@ -30,13 +30,13 @@ func (ts *Registry) deleteTopic(lt *Loaded, force bool, done func(error)) {
 		return
 	}
 	ts.mu.Lock()
-	if ts.mu.byName[lt.FullName] != lt || lt.state != topicServing {
+	if ts.mu.byName[lt.FullName] != lt || lt.entry.state != topicServing {
 		ts.mu.Unlock()
 		done(ownership.ErrMoved)
 		return
 	}
-	lt.state, lt.mustClose, lt.onlyVisited = topicClosing, true, false
-	lt.onClosed = append(lt.onClosed, done)
+	lt.entry.onlyVisited = false
+	lt.entry.beginClosing(done)
 	ts.mu.Unlock()
 	lt.Limit.Close()
 	lt.Topic.Delete(true, func(err error) { ts.finishDelete(lt, err) })
@@ -46,7 +46,7 @@ func (ts *Registry) deleteTopic(lt *Loaded, force bool, done func(error)) {
 func (ts *Registry) finishDelete(lt *Loaded, err error) {
 	ts.deletions(lt.FullName).Add(1)
 	ts.opts.Closed(lt.Name, lt.Bundle, nil, err == nil)
-	if err != nil || !lt.Name.IsPersistent() && len(lt.acceptedSchemas) == 0 {
+	if err != nil || !lt.Name.IsPersistent() && len(lt.schemas.accepted) == 0 {
 		ts.finishClose(lt, err)
 		return
 	}
@@ -66,7 +66,7 @@ func (ts *Registry) forceDelete(name naming.TopicName, b *ownership.Bundle, done
 	switch {
 	case lt == nil:
 		lt = ts.addLocked(name, b)
-		lt.state, lt.mustClose, lt.onClosed = topicClosing, true, []func(error){done}
+		lt.entry.beginClosing(done)
 		ts.mu.Unlock()
 		env := ts.TopicEnv.Ledger
 		env.Executor, env.Epoch = lt.Exec, b.Epoch
@@ -76,12 +76,12 @@ func (ts *Registry) forceDelete(name naming.TopicName, b *ownership.Bundle, done
 			}
 			ts.finishDelete(lt, err)
 		})
-	case lt.state == topicServing:
-		lt.onlyVisited = false
+	case lt.entry.state == topicServing:
+		lt.entry.onlyVisited = false
 		ts.mu.Unlock()
 		lt.Exec.PostFunc(func() { ts.deleteTopic(lt, true, done) })
 	default: // opening or closing: try again afterwards
-		lt.onlyVisited = false
+		lt.entry.onlyVisited = false
 		ts.mu.Unlock()
 		ts.unload(lt, func(error) { ts.forceDelete(name, b, done) })
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geminga/pkg/sys/jobs"
@@ -11,6 +12,28 @@ import (
 
 // idleCheck lies between two looks for idle topics. A topic is closed only after it was idle from one look to the next.
 const idleCheck = 5 * time.Second
+
+// idleTracker knows since when nobody has used a topic or asked for it.
+type idleTracker struct {
+	// Any goroutine.
+	asked    atomic.Bool // since the last observe
+	retiring atomic.Bool // Registry.retire is queued or running
+
+	// Only the topic's executor.
+	since time.Time
+	uses  uint64 // as of since
+}
+
+// observe takes the result of topic.Usage.Idle. It returns since when the topic has been idle, or the zero time.
+func (t *idleTracker) observe(idle bool, uses uint64) time.Time {
+	switch asked := t.asked.Swap(false); {
+	case !idle:
+		t.since = time.Time{}
+	case asked || uses != t.uses || t.since.IsZero():
+		t.since, t.uses = time.Now(), uses
+	}
+	return t.since
+}
 
 type idleTopic struct {
 	topic *Loaded
@@ -42,7 +65,7 @@ func (ts *Registry) closeIdleTopics(ctx context.Context) {
 			began := time.Now()
 			idle := ts.idleTopics(ctx)
 			for _, t := range idle[:max(0, len(idle)-most)] {
-				if t.since.Before(began) && t.topic.retiring.CompareAndSwap(false, true) {
+				if t.since.Before(began) && t.topic.idle.retiring.CompareAndSwap(false, true) {
 					ts.cleanups.Add(&jobs.Job{Start: func(finished func(error)) { ts.retire(t.topic, finished) }})
 				}
 			}
@@ -82,29 +105,22 @@ func (lt *Loaded) idleSince() time.Time {
 	if lt.topics.Serving(lt.FullName) != lt {
 		return time.Time{}
 	}
-	idle, uses := lt.Topic.Usage().Idle()
-	switch asked := lt.asked.Swap(false); {
-	case !idle:
-		lt.idle = time.Time{}
-	case asked || uses != lt.uses || lt.idle.IsZero():
-		lt.idle, lt.uses = time.Now(), uses
-	}
-	return lt.idle
+	return lt.idle.observe(lt.Topic.Usage().Idle())
 }
 
 // retire treats a topic that is still idle as one that the sweeper has opened: its policies act, and it closes unless somebody
 // asks for it meanwhile. Its summary then spares the sweeper a visit.
 func (ts *Registry) retire(lt *Loaded, finished func(error)) {
 	done := func(err error) {
-		lt.asked.Store(true) // if it stays open, the others come first
-		lt.retiring.Store(false)
+		lt.idle.asked.Store(true) // if it stays open, the others come first
+		lt.idle.retiring.Store(false)
 		finished(err)
 	}
 	lt.Exec.PostFunc(func() {
 		since := lt.idleSince()
 		ts.mu.Lock()
-		unwanted := !since.IsZero() && time.Since(since) >= idleCheck && !lt.asked.Load()
-		lt.onlyVisited = lt.onlyVisited || unwanted
+		unwanted := !since.IsZero() && time.Since(since) >= idleCheck && !lt.idle.asked.Load()
+		lt.entry.onlyVisited = lt.entry.onlyVisited || unwanted
 		ts.mu.Unlock()
 		if !unwanted {
 			done(nil)
@@ -116,6 +132,6 @@ func (ts *Registry) retire(lt *Loaded, finished func(error)) {
 
 // wantedLocked notes that somebody has asked for the topic.
 func (lt *Loaded) wantedLocked() {
-	lt.onlyVisited = false
-	lt.asked.Store(true)
+	lt.entry.onlyVisited = false
+	lt.idle.asked.Store(true)
 }

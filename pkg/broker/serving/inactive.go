@@ -48,8 +48,8 @@ func (ts *Registry) nextCheck(ctx context.Context) bool {
 
 // inactivity returns the rules for deleting the topic when it is unused. As in Pulsar, it stays as long as retention keeps
 // its messages.
-func (lt *Loaded) inactivity() catalog.TopicRules {
-	r, p, retention := *lt.topics.catalog.Rules(), lt.policies.Load(), lt.topics.opts.Ledger.RetentionTime
+func (tp *topicPolicies) inactivity() catalog.TopicRules {
+	r, p, retention := *tp.topics.catalog.Rules(), tp.inForce.Load(), tp.topics.opts.Ledger.RetentionTime
 	if i := p.InactiveTopics; i != nil {
 		r.DeleteInactive, r.CaughtUp, r.InactiveAfter = i.Delete, i.Mode == policy.CaughtUp, max(1,
 			time.Duration(i.Seconds)*time.Second)
@@ -57,8 +57,8 @@ func (lt *Loaded) inactivity() catalog.TopicRules {
 	if p.Retention != nil {
 		retention = p.Retention.Time()
 	}
-	if lt.Name.IsPersistent() {
-		r.DeleteInactive = r.DeleteInactive && retention >= 0 && !lt.topics.catalog.Scalable.Covers(lt.Name)
+	if tp.name.IsPersistent() {
+		r.DeleteInactive = r.DeleteInactive && retention >= 0 && !tp.topics.catalog.Scalable.Covers(tp.name)
 		r.InactiveAfter = max(r.InactiveAfter, retention)
 	}
 	return r
@@ -67,11 +67,11 @@ func (lt *Loaded) inactivity() catalog.TopicRules {
 // ifUnused calls then if the topic has been unused for long enough to be deleted, and otherwise if not. Clients connect on
 // the same executor, so a client is either seen here, or finds the topic closing and creates it again.
 func (ts *Registry) ifUnused(lt *Loaded, then func(time.Duration), otherwise func()) {
-	if ts.Serving(lt.FullName) != lt || !ts.MayDelete() || !lt.inactivity().DeleteInactive {
+	if ts.Serving(lt.FullName) != lt || !ts.MayDelete() || !lt.policies.inactivity().DeleteInactive {
 		otherwise()
 		return
 	}
-	r := lt.inactivity()
+	r := lt.policies.inactivity()
 	lt.Topic.Usage().UnusedFor(r.CaughtUp, func(d time.Duration) {
 		if d >= r.InactiveAfter {
 			then(d)

@@ -10,7 +10,7 @@ import (
 )
 
 // setKafkaOptions puts what Kafka's configs say about compaction and segments into a topic's options.
-func (lt *Loaded) setKafkaOptions(o *topic.Options, p *policy.Policies) {
+func (tp *topicPolicies) setKafkaOptions(o *topic.Options, p *policy.Policies) {
 	k := p.Kafka
 	if k == nil {
 		return
@@ -32,7 +32,7 @@ func (lt *Loaded) setKafkaOptions(o *topic.Options, p *policy.Policies) {
 		}
 		return
 	}
-	if k.KeysExpire && p.Retention != nil && lt.topics.MayDelete() {
+	if k.KeysExpire && p.Retention != nil && tp.topics.MayDelete() {
 		o.CompactedRetention = max(0, p.Retention.Time())
 		if o.KafkaCompaction && k.Number(policy.ConfigRetentionBytes, -1) >= 0 {
 			o.CompactedBytes = max(0, p.Retention.Bytes())

@@ -4,60 +4,38 @@ import (
 	"context"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/policy"
 	"geminga/pkg/sys/executor"
-	"geminga/pkg/sys/jobs"
 	"geminga/pkg/topics/topic"
 	"geminga/pkg/topics/topicstats"
 )
 
-type topicState uint8
-
-const (
-	topicOpening topicState = iota
-	topicServing
-	topicClosing
-)
-
 // Loaded is a topic.Topic with what the broker keeps for it: its bundle, executor, policies, limits and clients.
 type Loaded struct {
-	topics      *Registry
-	Name        naming.TopicName
-	FullName    string
-	Bundle      *ownership.Bundle
-	In, Out     Traffic
-	policyKeys  [2]string
-	Exec        *executor.Executor
-	Topic       *topic.Topic // set before topicServing
-	batches     []*batch     // by loop; each owned by its loop
-	RateLimited atomic.Int64
-	clients     topicClients
-	openJob     jobs.Job
-	Limit       PublishLimit
-	policies    atomic.Pointer[policy.Policies] // in force; set before topicServing
+	// These never change once the topic serves.
+	topics   *Registry
+	Name     naming.TopicName
+	FullName string
+	Bundle   *ownership.Bundle
+	Exec     *executor.Executor
+	Topic    *topic.Topic
 
-	orphaned        bool                // as of its opening; see create.go
-	acceptedSchemas map[schemaUse]int64 // with their versions; on exec
-	deduplicates    bool
-	replicators     Replicators    // on exec; nil: it has had none
-	subscribes      subscribeLimit // on exec
-	published       publishMeter   // on exec
+	// Each of these says how it is synchronized.
+	In, Out  Traffic
+	Limit    PublishLimit
+	policies topicPolicies
+	clients  topicClients
+	entry    registryEntry
+	idle     idleTracker
+	batches  []*batch // by loop; each is owned by its loop
 
-	// See idle.go.
-	asked, retiring atomic.Bool
-	idle            time.Time // on exec
-	uses            uint64    // on exec; as of idle
-
-	// Guarded by Registry.mu.
-	state       topicState
-	waiting     []func(*Loaded, error)
-	onClosed    []func(error)
-	onlyVisited bool // by the sweeper; nobody else has asked for it
-	mustClose   bool // close it as soon as it is open
+	// Only the topic's executor uses these.
+	schemas     schemaChecks
+	subscribes  subscribeLimit
+	published   publishMeter
+	replicators Replicators // nil: it has had none
 }
 
 // runBlocking runs work that waits for the metadata on a goroutine of its own, and retries it after retryable errors.
@@ -84,7 +62,7 @@ func (t *Traffic) Add(messages, bytes int64) {
 func (lt *Loaded) Stats(o topicstats.Options, done func(*topicstats.Topic)) {
 	lt.Topic.Stats().Collect(o, func(st *topicstats.Topic) {
 		_, st.OwnerBroker, _ = strings.Cut(lt.topics.owners.Self().Web().Any(), "://")
-		st.PublishRateLimitedTimes = lt.RateLimited.Load()
+		st.PublishRateLimitedTimes = lt.Limit.Throttled.Load()
 		done(st)
 	})
 }

@@ -101,7 +101,7 @@ func (lt *Loaded) endOffloadStep(log *managedledger.ManagedLedger, step offload.
 // Offload begins to upload the closed ledgers of a topic that come before one.
 func (t *Topics) Offload(ctx context.Context, name naming.TopicName, before ledger.ID) error {
 	return t.caller.call(ctx, name, func(lt *Loaded, done func(error)) {
-		_, err := lt.topics.opts.Stores.Choose(lt.policies.Load().Offload.Place())
+		_, err := lt.topics.opts.Stores.Choose(lt.Policies().Offload.Place())
 		if err == nil {
 			err = lt.Topic.Offload().Request(before)
 		}

@@ -7,7 +7,6 @@ import (
 
 	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
@@ -56,6 +55,3 @@ func (ts *Registry) openLog(ctx context.Context, name naming.TopicName) (*Loaded
 
 // IsWaitingForUpgrade reports whether an error of OpenLog lasts until an operator acts.
 func IsWaitingForUpgrade(err error) bool { return errors.Is(err, errOldBrokers) }
-
-// Policies returns those in force. The caller must not change them. Any goroutine.
-func (lt *Loaded) Policies() *policy.Policies { return lt.policies.Load() }

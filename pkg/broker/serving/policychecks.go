@@ -19,14 +19,14 @@ import (
 var ErrNotEncrypted = errors.New("Encryption is required") //nolint:staticcheck // Pulsar's words
 
 func (lt *Loaded) mayProduce(encrypted bool) error {
-	if lt.policies.Load().EncryptionRequired && !encrypted {
+	if lt.Policies().EncryptionRequired && !encrypted {
 		return fmt.Errorf("%w in %s", ErrNotEncrypted, lt.FullName)
 	}
 	return lt.mayProduceToSegment()
 }
 
 func (lt *Loaded) maySubscribe(kind subscription.Type) error {
-	if types := lt.policies.Load().SubscriptionTypes; len(types) > 0 && !slices.Contains(types, kind.String()) {
+	if types := lt.Policies().SubscriptionTypes; len(types) > 0 && !slices.Contains(types, kind.String()) {
 		return fmt.Errorf("%s subscription on %s, whose subscriptionTypesEnabled are %s: %w", kind, lt.FullName, types,
 			refusal.ErrNotAllowed)
 	}
@@ -34,7 +34,7 @@ func (lt *Loaded) maySubscribe(kind subscription.Type) error {
 }
 
 func (lt *Loaded) subscribeRate() *SubscribeRate {
-	if r := lt.policies.Load().SubscribeRate[lt.topics.opts.ClusterName]; r != nil {
+	if r := lt.Policies().SubscribeRate[lt.topics.opts.ClusterName]; r != nil {
 		return &SubscribeRate{Times: max(0, int(r.Times)), Period: time.Duration(r.Seconds) * time.Second}
 	}
 	return &lt.topics.dynamic.Load().SubscribeRate
@@ -42,7 +42,7 @@ func (lt *Loaded) subscribeRate() *SubscribeRate {
 
 // refusalOf checks a message against the policies, on its loop.
 func (p *Producer) refusalOf(m *entryformat.Metadata, entry []byte) refusal.Reason {
-	policies := p.Loaded.policies.Load()
+	policies := p.Loaded.Policies()
 	switch delay, most := policies.DelayedDelivery, policies.MaxMessageSize; {
 	case policies.EncryptionRequired && !m.Encrypted:
 		return refusal.NotEncrypted

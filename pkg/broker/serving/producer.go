@@ -117,14 +117,14 @@ func (p *Producer) checkPolicies() {
 // checkSchema also checks that the topic is not orphaned. On the topic's executor.
 func (p *Producer) checkSchema() {
 	lt, declared, records := p.Loaded, p.request.Schema, p.Loaded.topics.catalog
-	if !lt.orphaned && declared == nil && (p.Replicator || !*lt.policies.Load().SchemaValidation) {
+	if !lt.schemas.orphaned && declared == nil && (p.Replicator || !*lt.Policies().SchemaValidation) {
 		p.register(false)
 		return
 	}
 	use, validatesRecords := schemaUseOf(declared, false), p.request.Kafka && records.Schemas.Bridge.Active()
 	use.kafka = validatesRecords
 	lt.checkSchema(use, func(ctx context.Context) (int64, error) {
-		if lt.orphaned {
+		if lt.schemas.orphaned {
 			if err := records.CheckNotOrphaned(ctx, lt.Name); err != nil {
 				return catalog.NoVersion, err
 			}

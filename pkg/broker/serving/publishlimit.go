@@ -27,6 +27,8 @@ const maxWoken = 16
 //
 // Any goroutine. The lock is a leaf.
 type PublishLimit struct {
+	Throttled atomic.Int64 // how often a connection had to wait
+
 	on atomic.Bool // false: no limit, nothing else is looked at
 	mu struct {
 		sync.Mutex

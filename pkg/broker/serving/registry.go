@@ -130,9 +130,9 @@ func (ts *Registry) getInNewNamespace(name naming.TopicName, create bool, done f
 func (ts *Registry) useIfLoaded(name naming.TopicName, create bool, done func(*Loaded, error)) bool {
 	ts.mu.Lock()
 	lt := ts.mu.byName[name.String()]
-	serving, opening := lt != nil && lt.state == topicServing, lt != nil && lt.state == topicOpening && create
+	serving, opening := lt != nil && lt.entry.state == topicServing, lt != nil && lt.entry.state == topicOpening && create
 	if opening {
-		lt.waiting = append(lt.waiting, done)
+		lt.entry.afterOpening(done)
 	}
 	if serving || opening {
 		lt.wantedLocked()
@@ -150,10 +150,10 @@ func (ts *Registry) afterClosing(name naming.TopicName, again func()) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	lt := ts.mu.byName[name.String()]
-	if lt == nil || lt.state != topicClosing {
+	if lt == nil || lt.entry.state != topicClosing {
 		return false
 	}
-	lt.onClosed = append(lt.onClosed, func(error) { lt.Exec.PostFunc(again) }) // posted, so that a waiting deletion runs first
+	lt.entry.afterClosing(func(error) { lt.Exec.PostFunc(again) }) // posted, so that a waiting deletion runs first
 	return true
 }
 
@@ -182,20 +182,20 @@ func (ts *Registry) open(name naming.TopicName, b *ownership.Bundle, done func(*
 	text := name.String()
 	ts.mu.Lock()
 	lt := ts.mu.byName[text]
-	if lt != nil && lt.state == topicClosing && lt.onlyVisited { // nothing has moved
-		lt.onClosed = append(lt.onClosed, func(error) { lt.Exec.PostFunc(func() { ts.open(name, b, done) }) })
+	if lt != nil && lt.entry.state == topicClosing && lt.entry.onlyVisited { // nothing has moved
+		lt.entry.afterClosing(func(error) { lt.Exec.PostFunc(func() { ts.open(name, b, done) }) })
 		ts.mu.Unlock()
 		return
 	}
 	if lt != nil {
 		lt.wantedLocked()
-		switch lt.state {
+		switch lt.entry.state {
 		case topicServing:
 			ts.mu.Unlock()
 			lt.Exec.PostFunc(func() { done(lt, nil) })
 			return
 		case topicOpening:
-			lt.waiting = append(lt.waiting, done)
+			lt.entry.afterOpening(done)
 			ts.mu.Unlock()
 			return
 		}
@@ -204,7 +204,7 @@ func (ts *Registry) open(name naming.TopicName, b *ownership.Bundle, done func(*
 		return
 	}
 	lt = ts.addLocked(name, b)
-	lt.waiting = []func(*Loaded, error){done}
+	lt.entry.afterOpening(done)
 	ts.mu.Unlock()
 	ts.startOpening(lt)
 }
@@ -213,19 +213,20 @@ func (ts *Registry) startOpening(lt *Loaded) {
 	if !ts.owners.StillOwns(lt.Bundle) { // whoever closed the topics of the bundle may have missed this one
 		ts.unload(lt, func(error) {})
 	}
-	ts.Openings.Add(&lt.openJob)
+	ts.Openings.Add(&lt.entry.openJob)
 }
 
 func (ts *Registry) addLocked(name naming.TopicName, b *ownership.Bundle) *Loaded {
 	text := name.String()
 	lt := &Loaded{
 		topics: ts, Name: name, FullName: text, Bundle: b, Exec: ts.TopicPool.For(text),
-		batches: make([]*batch, ts.opts.Loops), policyKeys: catalog.PolicyKeys(name),
+		batches: make([]*batch, ts.opts.Loops), policies: topicPolicies{topics: ts, name: name},
+		entry: registryEntry{policyKeys: catalog.PolicyKeys(name)},
 	}
-	lt.openJob.Start = func(finished func(error)) { ts.load(lt, finished) }
+	lt.entry.openJob.Start = func(finished func(error)) { ts.load(lt, finished) }
 	ts.mu.byName[text] = lt
 	ts.noteCrowdingLocked()
-	for _, key := range lt.policyKeys {
+	for _, key := range lt.entry.policyKeys {
 		if ts.mu.byPolicies[key] == nil {
 			ts.mu.byPolicies[key] = map[*Loaded]struct{}{}
 		}
@@ -236,7 +237,7 @@ func (ts *Registry) addLocked(name naming.TopicName, b *ownership.Bundle) *Loade
 
 func (ts *Registry) forgetLocked(lt *Loaded) {
 	delete(ts.mu.byName, lt.FullName)
-	for _, key := range lt.policyKeys {
+	for _, key := range lt.entry.policyKeys {
 		delete(ts.mu.byPolicies[key], lt)
 		if len(ts.mu.byPolicies[key]) == 0 {
 			delete(ts.mu.byPolicies, key)
@@ -254,7 +255,7 @@ func (ts *Registry) withPolicyKey(key string) []*Loaded {
 // load creates the topic if need be and opens it, when the pacer starts its job. Its timeouts start here.
 func (ts *Registry) load(lt *Loaded, finished func(error)) {
 	ts.mu.Lock()
-	mustClose := lt.mustClose
+	mustClose := lt.entry.mustClose
 	ts.mu.Unlock()
 	if mustClose {
 		lt.Exec.PostFunc(func() {
@@ -283,18 +284,18 @@ func (ts *Registry) load(lt *Loaded, finished func(error)) {
 		if err != nil {
 			return err
 		}
-		lt.policies.Store(&policies)
-		lt.deduplicates = *policies.Deduplication
-		lt.orphaned, err = ts.catalog.CreateIfMissing(ctx, lt.Name)
+		lt.policies.inForce.Store(&policies)
+		lt.policies.deduplicates = *policies.Deduplication
+		lt.schemas.orphaned, err = ts.catalog.CreateIfMissing(ctx, lt.Name)
 		if err != nil || !lt.Name.IsPersistent() {
 			return err
 		}
 		env.Groups, err = ts.groupsOf(ctx, lt.Name)
 		return err
 	}, func(err error) { opened(nil, err) }, func() {
-		env.Options = lt.options(lt.policies.Load())
-		env.LedgerOptions.RetentionTime, env.LedgerOptions.RetentionBytes = lt.retention()
-		env.Replicators = ts.otherClusters(lt.Name, lt.policies.Load())
+		env.Options = lt.options(lt.Policies())
+		env.LedgerOptions.RetentionTime, env.LedgerOptions.RetentionBytes = lt.policies.retention()
+		env.Replicators = ts.otherClusters(lt.Name, lt.Policies())
 		topic.Open(env, lt.Name, opened)
 	})
 }
@@ -302,21 +303,20 @@ func (ts *Registry) load(lt *Loaded, finished func(error)) {
 func (ts *Registry) finishOpen(lt *Loaded, t *topic.Topic, err error) {
 	lt.Topic = t
 	ts.mu.Lock()
-	waiting := lt.waiting
-	lt.waiting = nil
-	mustClose := lt.mustClose
+	waiting := lt.entry.takeWaiting()
+	mustClose := lt.entry.mustClose
 	switch {
 	case err != nil:
 		ts.forgetLocked(lt)
 	case mustClose:
-		lt.state = topicClosing
+		lt.entry.state = topicClosing
 		err = ownership.ErrMoved
 	default:
-		lt.state = topicServing
+		lt.entry.state = topicServing
 	}
-	closed := lt.onClosed
+	var closed []func(error)
 	if t == nil {
-		lt.onClosed = nil
+		closed = lt.entry.takeOnClosed()
 	}
 	ts.mu.Unlock()
 	if err == nil {
@@ -324,10 +324,8 @@ func (ts *Registry) finishOpen(lt *Loaded, t *topic.Topic, err error) {
 	} else if !mustClose {
 		ts.openFailed(lt, err)
 	}
-	if t == nil {
-		for _, f := range closed { // first, so that a waiting deletion comes before a client opens the topic again
-			f(nil)
-		}
+	for _, f := range closed { // first, so that a waiting deletion comes before a client opens the topic again
+		f(nil)
 	}
 	for _, done := range waiting {
 		if err != nil {
@@ -369,17 +367,17 @@ func (ts *Registry) unload(lt *Loaded, done func(error)) {
 		done(nil)
 		return
 	}
-	lt.onClosed = append(lt.onClosed, done)
-	before := lt.state
+	lt.entry.afterClosing(done)
+	before := lt.entry.state
 	if before == topicServing {
-		lt.state = topicClosing
+		lt.entry.state = topicClosing
 	}
-	lt.mustClose = true
+	lt.entry.mustClose = true
 	ts.mu.Unlock()
 	switch {
 	case before == topicServing:
 		ts.queueClose(lt)
-	case ts.Openings.Cancel(&lt.openJob):
+	case ts.Openings.Cancel(&lt.entry.openJob):
 		lt.Exec.PostFunc(func() { ts.finishOpen(lt, nil, ownership.ErrMoved) })
 	}
 }
@@ -402,8 +400,7 @@ func (ts *Registry) queueClose(lt *Loaded) {
 func (ts *Registry) finishClose(lt *Loaded, err error) {
 	ts.mu.Lock()
 	ts.forgetLocked(lt)
-	closed := lt.onClosed
-	lt.onClosed = nil
+	closed := lt.entry.takeOnClosed()
 	ts.mu.Unlock()
 	if err != nil {
 		ts.log.Warn("topic closed with errors", "topic", lt.FullName, "error", err)
@@ -430,7 +427,7 @@ func (ts *Registry) All(b *ownership.Bundle) []*Loaded {
 func (ts *Registry) Serving(text string) *Loaded {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	if lt := ts.mu.byName[text]; lt != nil && lt.state == topicServing {
+	if lt := ts.mu.byName[text]; lt != nil && lt.entry.state == topicServing {
 		return lt
 	}
 	return nil
@@ -440,7 +437,7 @@ func (ts *Registry) Serving(text string) *Loaded {
 func (ts *Registry) AllServing() []*Loaded {
 	loaded := ts.All(nil)
 	ts.mu.Lock()
-	loaded = slices.DeleteFunc(loaded, func(lt *Loaded) bool { return lt.state != topicServing })
+	loaded = slices.DeleteFunc(loaded, func(lt *Loaded) bool { return lt.entry.state != topicServing })
 	ts.mu.Unlock()
 	slices.SortFunc(loaded, func(a, b *Loaded) int { return cmp.Compare(a.FullName, b.FullName) })
 	return loaded

@@ -41,13 +41,13 @@ func (ts *Registry) otherClusters(name naming.TopicName, p *policy.Policies) []s
 // applyReplication starts and stops replicators, on the topic's executor.
 func (lt *Loaded) applyReplication() {
 	ts := lt.topics
-	wanted := ts.otherClusters(lt.Name, lt.policies.Load())
+	wanted := ts.otherClusters(lt.Name, lt.Policies())
 	if lt.replicators == nil && len(wanted) > 0 {
 		lt.replicators = ts.opts.NewReplicators(lt)
 	}
 	if lt.replicators != nil {
 		ts.mu.Lock()
-		lazy := lt.onlyVisited
+		lazy := lt.entry.onlyVisited
 		ts.mu.Unlock()
 		lt.replicators.Configure(wanted, lazy)
 	}
@@ -60,7 +60,7 @@ func (lt *Loaded) dropUnwantedBacklogs(done func()) {
 	ts, r := lt.topics, lt.Topic.Replication()
 	var stored []string
 	unwanted := func() []string {
-		wanted := append(ts.otherClusters(lt.Name, lt.policies.Load()), stored...)
+		wanted := append(ts.otherClusters(lt.Name, lt.Policies()), stored...)
 		return slices.DeleteFunc(r.Clusters(), func(cluster string) bool { return slices.Contains(wanted, cluster) })
 	}
 	if len(unwanted()) == 0 {
@@ -143,7 +143,7 @@ func (lt *Loaded) tooLargeToReplicate(meta *entryformat.Metadata, size int) bool
 	if size <= most || most == 0 {
 		return false
 	}
-	return (meta.Replicated || len(lt.policies.Load().Replication) > 1) && replication.TooLarge(size, most, meta.Replicated)
+	return (meta.Replicated || len(lt.Policies().Replication) > 1) && replication.TooLarge(size, most, meta.Replicated)
 }
 
 // CheckKafkaBatch checks the body of a replicator's entry whose metadata say that it is one of Kafka's batches.

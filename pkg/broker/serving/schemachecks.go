@@ -36,13 +36,26 @@ func schemaUseOf(declared *schema.Schema, consumer bool) schemaUse {
 	return schemaUse{consumer: consumer, kind: declared.Type, digest: sha256.Sum256(declared.Data)}
 }
 
+// schemaChecks is what a topic remembers for the checks of its clients' schemas. It belongs to the topic's executor.
+type schemaChecks struct {
+	orphaned bool                // as of the topic's opening; see catalog.CheckNotOrphaned
+	accepted map[schemaUse]int64 // with their versions
+}
+
+func (c *schemaChecks) accept(use schemaUse, version int64) {
+	const mostAccepted = 1000
+	if c.accepted == nil || len(c.accepted) == mostAccepted {
+		c.accepted = map[schemaUse]int64{}
+	}
+	c.accepted[use] = version
+}
+
 // checkSchema runs the check of a client's schema through runBlocking. If the metadata does not answer, a schema that this topic
 // has accepted before is accepted again: topics work without the metadata, and so must clients that reconnect or seek.
 func (lt *Loaded) checkSchema(
 	use schemaUse, check func(context.Context) (int64, error), failed func(error), next func(version int64),
 ) {
-	const mostAdmitted = 1000
-	version, known := lt.acceptedSchemas[use]
+	version, known := lt.schemas.accepted[use]
 	lt.runBlocking(func(ctx context.Context) error {
 		if known {
 			var cancel context.CancelFunc
@@ -56,13 +69,10 @@ func (lt *Loaded) checkSchema(
 		version = checked
 		return err
 	}, func(err error) {
-		delete(lt.acceptedSchemas, use)
+		delete(lt.schemas.accepted, use)
 		failed(err)
 	}, func() {
-		if lt.acceptedSchemas == nil || len(lt.acceptedSchemas) == mostAdmitted {
-			lt.acceptedSchemas = map[schemaUse]int64{}
-		}
-		lt.acceptedSchemas[use] = version
+		lt.schemas.accept(use, version)
 		next(version)
 	})
 }

@@ -258,7 +258,7 @@ func (s *Segments) Delete(ctx context.Context, name naming.TopicName) error {
 
 // mayProduceToSegment is for a policy of replication that has come in another way than its route, which refuses it.
 func (lt *Loaded) mayProduceToSegment() error {
-	if lt.Name.IsSegment() && len(lt.policies.Load().Replication) > 1 {
+	if lt.Name.IsSegment() && len(lt.Policies().Replication) > 1 {
 		return fmt.Errorf("%s: %w", lt.FullName, catalog.ErrNotReplicable)
 	}
 	return nil

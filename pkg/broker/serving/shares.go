@@ -49,7 +49,7 @@ func (lt *Loaded) OpenShare(ctx context.Context, groupID string, begin func() (i
 	if !errors.Is(err, refusal.ErrNoSubscription) {
 		return p, err
 	}
-	if !lt.policies.Load().AutoSubscriptionCreation.Allow {
+	if !lt.Policies().AutoSubscriptionCreation.Allow {
 		return nil, fmt.Errorf("%s creates no subscription by itself, so set the offsets of the share group first: %w", lt.FullName,
 			refusal.ErrNotAllowed)
 	}

@@ -17,15 +17,14 @@ import (
 // SweepRules returns the policies that a topic would have if it were opened now.
 func (ts *Registry) SweepRules(name naming.TopicName) SweepRules {
 	p, _ := ts.catalog.CachedPolicies(name)
-	lt := &Loaded{topics: ts}
-	lt.Name = name
-	lt.policies.Store(&p)
+	tp := &topicPolicies{topics: ts, name: name}
+	tp.inForce.Store(&p)
 	o := &ts.dynamic.Load().Topic
-	r := SweepRules{Backlog: o.Backlog, Threshold: o.CompactionThreshold, Inactivity: lt.inactivity()}
+	r := SweepRules{Backlog: o.Backlog, Threshold: o.CompactionThreshold, Inactivity: tp.inactivity()}
 	r.Replicators, r.ReplicateFromEarliest = ts.otherClusters(name, &p), o.ReplicationFromEarliest
-	lt.setBacklogRules(&r.Backlog, &p)
+	tp.setBacklogRules(&r.Backlog, &p)
 	var times topic.Options
-	lt.setKafkaOptions(&times, &p)
+	tp.setKafkaOptions(&times, &p)
 	r.CompactionLag, r.CompactionDelay, r.CompactedRetention = times.CompactionLag, times.CompactionDelay, times.CompactedRetention
 	if p.CompactionThreshold != nil {
 		r.Threshold = *p.CompactionThreshold
@@ -33,7 +32,7 @@ func (ts *Registry) SweepRules(name naming.TopicName) SweepRules {
 	if times.KafkaCompaction && r.Threshold > 0 {
 		r.Threshold = max(r.Threshold, times.Segment.Bytes)
 	}
-	r.Retention.Time, r.Retention.Bytes = lt.retention()
+	r.Retention.Time, r.Retention.Bytes = tp.retention()
 	r.Retention.Compaction = r.Threshold > 0
 	r.Offload = ts.opts.Stores.OffloadRules(&p)
 	if ts.opts.Compaction.Check <= 0 {
@@ -61,8 +60,8 @@ func (ts *Registry) Visit(ctx context.Context, name naming.TopicName, b *ownersh
 			return
 		}
 		lt := ts.addLocked(name, b)
-		lt.onlyVisited = true
-		lt.waiting = append(lt.waiting, func(_ *Loaded, err error) {
+		lt.entry.onlyVisited = true
+		lt.entry.afterOpening(func(_ *Loaded, err error) {
 			if err != nil {
 				done(err)
 				return
@@ -104,13 +103,13 @@ func (ts *Registry) endVisit(lt *Loaded, done func(error)) {
 
 func (ts *Registry) closeVisited(lt *Loaded, needed bool, done func(error)) {
 	ts.mu.Lock()
-	lt.onlyVisited = lt.onlyVisited && !needed
-	if ts.mu.byName[lt.FullName] != lt || lt.state != topicServing || !lt.onlyVisited {
+	lt.entry.onlyVisited = lt.entry.onlyVisited && !needed
+	if ts.mu.byName[lt.FullName] != lt || lt.entry.state != topicServing || !lt.entry.onlyVisited {
 		ts.mu.Unlock()
 		done(nil)
 		return
 	}
-	lt.state, lt.mustClose, lt.onClosed = topicClosing, true, append(lt.onClosed, done)
+	lt.entry.beginClosing(done)
 	ts.mu.Unlock()
 	ts.queueClose(lt)
 }
