@@ -19,7 +19,6 @@ import (
 	"geminga/pkg/broker/membership"
 	"geminga/pkg/broker/roster"
 	"geminga/pkg/frontend/admin"
-	"geminga/pkg/frontend/admin/checkup"
 	"geminga/pkg/frontend/kafka"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/observe/health"
@@ -214,7 +213,7 @@ func (s *server) adminOptions() admin.Options {
 		Origins: s.origins,
 		Storage: s.storage,
 		Roster:  s.roster,
-		Daemon:  checkup.Daemon{Report: s.report, Bookies: s.client},
+		Daemon:  admin.Daemon{Report: s.report, Bookies: s.client},
 		Client:  s.peers,
 		Worker:  s.conf.Worker,
 		PeerTLS: s.conf.CallsByTLS(),

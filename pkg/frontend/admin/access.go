@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"net/url"
 
-	"geminga/pkg/frontend/admin/accessapi"
-	"geminga/pkg/frontend/admin/kafkagroups"
 	"geminga/pkg/security/authz"
 )
 
@@ -16,13 +14,10 @@ const (
 	pathQuotas = pathOwn + "/quotas"
 )
 
-func accessRoutes(on *adapter, b *Broker, groups *kafkagroups.Cluster) []route {
-	a := &accessapi.API{Store: b.Access, Authorizer: b.Authorizer}
-	if b.Kafka != nil {
-		a.CheckGroup = groups.Check
-	}
+func (a *accessAPI) accessRoutes() []route {
+	on := a.on
 	setPassword := on.broker(func(w http.ResponseWriter, r *http.Request) error {
-		var body accessapi.Password
+		var body passwordBody
 		if err := readStrictJSON(r, &body); err != nil {
 			return err
 		}

@@ -11,8 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/broker"
+	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/observe/health"
@@ -132,7 +135,7 @@ func do(h http.Handler, method, path, body string) (int, string) {
 
 // brokerOptions serves those services that a fake has.
 func brokerOptions(fake any) Options {
-	b := &Broker{Listeners: noListeners{}}
+	b := &Broker{Core: emptyCore(), Listeners: noListeners{}}
 	b.DynamicConfig, _ = fake.(DynamicConfig)
 	b.Tenants, _ = fake.(Tenants)
 	b.Namespaces, _ = fake.(Namespaces)
@@ -145,6 +148,14 @@ func brokerOptions(fake any) Options {
 	b.Subscriptions, _ = fake.(Subscriptions)
 	b.Messages, _ = fake.(Messages)
 	return optionsFor(b)
+}
+
+// emptyCore has none of the services that the routes call.
+func emptyCore() *broker.Core {
+	return &broker.Core{
+		Options: &broker.Options{}, Catalog: &catalog.Catalog{}, Owners: &ownership.Owners{}, Topics: &serving.Registry{},
+		Balancer: &balancer.Balancer{},
+	}
 }
 
 func optionsFor(b *Broker) Options {

@@ -22,8 +22,8 @@ type guard struct {
 
 func newGuard(o *Options) *guard {
 	g := &guard{log: o.Logger}
-	if b := o.Broker; b != nil && b.Authorizer != nil && b.Authorizer.Authorizes() {
-		g.authorizer = b.Authorizer
+	if a := o.Broker.Core.Catalog.Authorizer; a != nil && a.Authorizes() {
+		g.authorizer = a
 	}
 	return g
 }

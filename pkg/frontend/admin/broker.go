@@ -4,20 +4,11 @@ import (
 	"context"
 	"time"
 
-	"geminga/pkg/backups/backup"
-	"geminga/pkg/backups/offload"
 	"geminga/pkg/broker"
-	"geminga/pkg/broker/access"
-	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/broker/packages"
-	"geminga/pkg/broker/replicator"
-	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/broker/stats"
-	"geminga/pkg/broker/txncoordinator"
 	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
@@ -29,35 +20,13 @@ import (
 	"geminga/pkg/topics/topicstats"
 )
 
-// Broker is what Pulsar's routes call: the parts of a broker, with interfaces for the services that tests replace. Their errors
-// are answered as statusTable says. No service but Transactions, Backups and Kafka may be nil.
+// Broker is what the routes call. Only routes.go sees all of it, and gives each group of routes the services that it uses. Their
+// errors are answered as statusTable says.
 type Broker struct {
-	Access       *access.Store
-	Authorizer   *catalog.Authorizer
-	Clusters     *catalog.Clusters
-	Brokers      *ownership.Brokers
-	Bundles      *balancer.Bundles
-	ForceDeleter *catalog.ForceDeleter
-	Stats        *stats.Stats
-	AllTopics    *catalog.TopicLists
-	AllTenants   *catalog.Tenants
-	AllPolicies  *catalog.Policies
-	Replicators  *replicator.Manager
-	Scalable     *scalable.Service
-	Packages     *packages.Store
-	Standalone   bool
+	Core  *broker.Core
+	Kafka *kafkaadmin.Service // nil: the listener is off
 
-	Transactions      *txncoordinator.Service // nil: they are off
-	TopicTransactions TopicTransactions
-
-	Offloader Offloader
-	Backups   *backup.Service // nil: there is no object store
-
-	Kafka         *kafkaadmin.Service // nil: the listener is off
-	DescribeTopic func(context.Context, naming.TopicName) (catalog.TopicInfo, error)
-	OffsetRange   func(ctx context.Context, name naming.TopicName, millis *int64) (serving.OffsetRange, error)
-	Shares        *serving.Subscriptions
-
+	// These are parts of Core, as interfaces because tests replace them.
 	DynamicConfig DynamicConfig
 	Tenants       Tenants
 	Namespaces    Namespaces
@@ -76,16 +45,10 @@ type Broker struct {
 func BrokerOf(server *broker.Server) *Broker {
 	c, o, t := server.Catalog, server.Owners, server.Topics
 	return &Broker{
-		Authorizer: c.Authorizer, Clusters: c.Clusters, Tenants: c.Tenants, Namespaces: c.Namespaces, Policies: c.Policies,
-		Schemas: c.Schemas, Catalog: c, TopicLists: c.Lists, ForceDeleter: c.ForceDeleter, AllTopics: c.Lists, AllTenants: c.Tenants,
-		Access: c.Access, Brokers: o.Brokers, Lookups: o.Lookups, Listeners: o.Listeners,
+		Core: &server.Core, DynamicConfig: server.Settings,
+		Tenants: c.Tenants, Namespaces: c.Namespaces, Policies: c.Policies, Schemas: c.Schemas, Catalog: c, TopicLists: c.Lists,
+		Lookups: o.Lookups, Listeners: o.Listeners,
 		Topics: t.Admin, Subscriptions: t.Subscriptions, Messages: t.Messages,
-		Replicators: server.Replicators, AllPolicies: c.Policies, Scalable: server.Scalable, Packages: server.Packages,
-		Bundles: server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings,
-		Standalone:   server.Options.Standalone,
-		Transactions: server.Transactions, TopicTransactions: t,
-		Offloader: t.Admin, Backups: server.Backups,
-		DescribeTopic: c.Describe, OffsetRange: t.Messages.OffsetRange, Shares: t.Subscriptions,
 	}
 }
 
@@ -179,12 +142,6 @@ type Topics interface {
 	StatsOf(ctx context.Context, name naming.TopicName, o topicstats.Options) (*topicstats.Topic, error)
 	Internals(ctx context.Context, name naming.TopicName) (topic.Internals, error)
 	Connected(ctx context.Context, name naming.TopicName) (serving.Connected, error)
-}
-
-// Offloader is serving.Topics too.
-type Offloader interface {
-	Offload(ctx context.Context, name naming.TopicName, before ledger.ID) error
-	OffloadStatus(ctx context.Context, name naming.TopicName) (offload.Status, error)
 }
 
 // Subscriptions is serving.Subscriptions.

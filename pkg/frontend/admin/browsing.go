@@ -25,7 +25,8 @@ type browseAPI struct {
 	catalog  Catalog
 	messages Messages
 	schemas  Schemas
-	broker   *Broker
+	offsets  *serving.Messages
+	hasKafka bool
 }
 
 func (a *browseAPI) browseRoutes() []route {
@@ -108,10 +109,10 @@ func (a *browseAPI) serveScan(name naming.TopicName, w http.ResponseWriter, r *h
 func (a *browseAPI) partition(name naming.TopicName) browse.Partition {
 	return browse.Partition{
 		CheckOffsets: func(ctx context.Context) error {
-			if a.broker.Kafka == nil {
+			if !a.hasKafka {
 				return kafkaadmin.ErrOff
 			}
-			_, err := a.broker.OffsetRange(ctx, name, nil)
+			_, err := a.offsets.OffsetRange(ctx, name, nil)
 			return err
 		},
 		View: func(ctx context.Context) (managedledger.View, error) { return a.messages.View(ctx, name) },

@@ -177,7 +177,7 @@ func (a *bundlesAPI) unloadAtOwner(ctx context.Context, ns naming.NamespaceName,
 		return err
 	}
 	target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", webURL, pathAdmin, escape(ns.Tenant), escape(ns.Local()), bundle)
-	return peerCall{method: http.MethodPut}.send(ctx, a.owners.opts.Client, target)
+	return peerCall{method: http.MethodPut}.send(ctx, a.owners.client, target)
 }
 
 // Values of splitAlgorithmName.

@@ -3,6 +3,7 @@ package admin
 import (
 	"net/http"
 
+	"geminga/pkg/broker/ownership"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 )
@@ -12,9 +13,12 @@ const pathSession = pathOwn + "/session"
 
 // sessionAPI tells callers who they are.
 type sessionAPI struct {
-	on    *adapter
-	opts  *Options
-	guard *guard
+	on            *adapter
+	guard         *guard
+	authenticator *auth.Authenticator // nil: authentication is off
+	brokers       *ownership.Brokers
+
+	standalone, webSocket, kafka bool
 }
 
 type sessionAnswer struct {
@@ -40,9 +44,9 @@ func (a *sessionAPI) sessionRoutes() []route {
 }
 
 func (a *sessionAPI) serveSession(w http.ResponseWriter, r *http.Request) error {
-	s := sessionAnswer{WebSocket: a.opts.WebSocket, Authorization: a.guard.authorizer != nil}
+	s := sessionAnswer{WebSocket: a.webSocket, Authorization: a.guard.authorizer != nil}
 	s.Authentication.Methods = []string{}
-	if authenticator := a.opts.Authenticator; authenticator != nil {
+	if authenticator := a.authenticator; authenticator != nil {
 		s.Authentication.Enabled, s.Authentication.Methods = true, append(s.Authentication.Methods, authenticator.Methods()...)
 		id, err := authenticator.Request(r)
 		if err != nil {
@@ -57,9 +61,8 @@ func (a *sessionAPI) serveSession(w http.ResponseWriter, r *http.Request) error 
 			s.Role = id.Original
 		}
 	}
-	b := a.opts.Broker
 	s.Authenticated, s.Superuser = true, a.guard.authorize(r, authz.Request{Need: superuser}) == nil
-	s.Kafka = b.Kafka != nil
-	s.Cluster, s.Version, s.Standalone = b.Brokers.ClusterName(), b.Brokers.Version(), b.Standalone
+	s.Kafka = a.kafka
+	s.Cluster, s.Version, s.Standalone = a.brokers.ClusterName(), a.brokers.Version(), a.standalone
 	return reply(w, s, nil)
 }

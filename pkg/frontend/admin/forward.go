@@ -51,7 +51,7 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, at ownership
 	if listener := f.listener(r); listener != "" && strings.HasPrefix(r.URL.Path, "/lookup/") {
 		call.Header.Set(headerListener, listener)
 	}
-	answer, err := f.opts.Client.Do(call)
+	answer, err := f.client.Do(call)
 	if err != nil {
 		return &peerError{http.StatusServiceUnavailable, fmt.Sprintf("the owner at %s does not answer: %v", webURL, err)}
 	}

@@ -27,8 +27,8 @@ func New(o Options) (_ http.Handler, err error) {
 	o.EnsureDefaults()
 	o.Client = cmp.Or(o.Client, http.DefaultClient)
 	h := &handler{opts: &o, guard: newGuard(&o), maxStreamedBody: 16 * maxBody}
-	if b := o.Broker; b.Packages != nil {
-		h.maxStreamedBody += b.Packages.MaxBytes()
+	if store := o.Broker.Core.Packages; store != nil {
+		h.maxStreamedBody += store.MaxBytes()
 	}
 	h.others, err = health.NewHandler(o.Options, func(serve http.HandlerFunc) http.HandlerFunc {
 		return h.guard.require(superuser, serve)

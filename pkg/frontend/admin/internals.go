@@ -9,7 +9,6 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/frontend/admin/entryheader"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/topics/subscription"
@@ -82,7 +81,7 @@ func (a *topicsAPI) internalStats(r *http.Request, name naming.TopicName) (objec
 	for _, l := range in.Ledgers {
 		if !l.Closed { // Pulsar counts the open ledger apart, and scripts add it
 			stats["currentLedgerEntries"], stats["currentLedgerSize"], l.Entries, l.Bytes = l.Entries, l.Bytes, 0, 0
-			stats["lastLedgerCreatedTimestamp"] = entryheader.Date(in.CurrentSince.UnixMilli())
+			stats["lastLedgerCreatedTimestamp"] = pulsarDate(in.CurrentSince.UnixMilli())
 		}
 		shown := ledgerStats(int64(l.ID), l.Entries, l.Bytes)
 		shown["group"], shown["offloaded"] = l.Group, l.Copied()
@@ -122,7 +121,7 @@ func cursorStats(c *subscription.CursorInternals, added int64) object {
 		stats["pendingReadOps"] = 1
 	}
 	if c.Durable {
-		stats["lastLedgerSwitchTimestamp"] = entryheader.Date(c.Record.ModifiedAt)
+		stats["lastLedgerSwitchTimestamp"] = pulsarDate(c.Record.ModifiedAt)
 	}
 	return stats
 }
@@ -180,9 +179,9 @@ func internalInfo(in *topic.Internals) object {
 }
 
 func recordInfo(version, created, modified int64) object {
-	info := object{"version": version, "modificationDate": entryheader.Date(modified)}
+	info := object{"version": version, "modificationDate": pulsarDate(modified)}
 	if created != 0 {
-		info["creationDate"] = entryheader.Date(created)
+		info["creationDate"] = pulsarDate(created)
 	}
 	return info
 }

@@ -21,17 +21,17 @@ type lookupAnswer struct {
 // lookupAtCandidate repeats a lookup at the broker that should become the owner. This spares the client a redirect, on which
 // libcurl, and so the clients for C++, Python and Node, would drop its credentials.
 func (f *forwarder) lookupAtCandidate(ctx context.Context, r *http.Request, at ownership.Location) error {
-	target := at.Web().For(f.opts.PeerTLS) + r.URL.EscapedPath() + "?" + queryAuthoritative + "=true"
-	ctx, cancel := context.WithTimeout(ctx, f.opts.CheckTimeout) // leaves time for the redirect
+	target := at.Web().For(f.tls) + r.URL.EscapedPath() + "?" + queryAuthoritative + "=true"
+	ctx, cancel := context.WithTimeout(ctx, f.checkTimeout) // leaves time for the redirect
 	defer cancel()
-	return peerCall{method: http.MethodGet, answer: &lookupAnswer{}}.send(ctx, f.opts.Client, target)
+	return peerCall{method: http.MethodGet, answer: &lookupAnswer{}}.send(ctx, f.client, target)
 }
 
 // serveLookup names the owner. A broker that should become the owner is asked itself, by a redirect.
 func (f *forwarder) serveLookup(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
 	at, err := f.lookups.Locate(ctx, name, authoritative(r))
-	if err == nil && !at.Owned && !at.Provisional && f.opts.Authenticator != nil && !authoritative(r) &&
+	if err == nil && !at.Owned && !at.Provisional && f.authenticates && !authoritative(r) &&
 		f.lookupAtCandidate(ctx, r, at) == nil {
 		at, err = f.lookups.Locate(ctx, name, false)
 	}

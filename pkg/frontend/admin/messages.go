@@ -8,7 +8,6 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/frontend/admin/entryheader"
 	"geminga/pkg/messaging/naming"
 )
 
@@ -117,7 +116,7 @@ func (a *messagesAPI) writeEntry(ctx context.Context, w http.ResponseWriter, nam
 	if err != nil {
 		return err
 	}
-	entryheader.Add(w.Header(), id, &e)
+	addEntryHeaders(w.Header(), id, &e)
 	w.Header().Set("Content-Type", "application/octet-stream")
 	_, _ = w.Write(e.Body)
 	return nil

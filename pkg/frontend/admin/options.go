@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"geminga/pkg/broker/roster"
-	"geminga/pkg/frontend/admin/checkup"
 	"geminga/pkg/frontend/admin/functions"
 	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/observe/health"
@@ -29,7 +28,7 @@ type Options struct {
 
 	Storage func() overview.Storage // nil: the overview shows no bookies
 	Roster  *roster.Roster          // nil: there are no other brokers
-	Daemon  checkup.Daemon          // zero: there are no reports
+	Daemon  Daemon                  // zero: there are no reports
 
 	Origins   *origin.Guard // nil: pages of no other origin are trusted
 	Mounts    []Mount

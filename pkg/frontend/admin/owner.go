@@ -10,18 +10,29 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"time"
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
 )
 
+// peers says how this broker calls the REST API of others.
+type peers struct {
+	client       *http.Client
+	tls          bool          // never by plain HTTP
+	checkTimeout time.Duration // of a call that must leave time for something else
+}
+
 // forwarder gets a request to the owner of its topic, by a redirect or by a call of its own.
 //
 // A broker that does not own the topic answers 307, as Pulsar does, and clients repeat the request with method and body.
 // A redirect to a broker that should take the topic has authoritative=true, so there are at most two.
 type forwarder struct {
-	opts      *Options
+	peers
+	defaultListener string // Options.Listener
+	authenticates   bool
+
 	lookups   Lookups
 	listeners Listeners
 	catalog   Catalog
@@ -132,7 +143,7 @@ func (f *forwarder) atOwner(ctx context.Context, name naming.TopicName, c peerCa
 	if len(c.query) > 0 {
 		target += "&" + c.query.Encode()
 	}
-	if err := c.send(ctx, f.opts.Client, target); err != nil {
+	if err := c.send(ctx, f.client, target); err != nil {
 		return fmt.Errorf("%s at %s: %w", name, webURL, err)
 	}
 	return nil
@@ -140,7 +151,7 @@ func (f *forwarder) atOwner(ctx context.Context, name naming.TopicName, c peerCa
 
 // peerURL is where this broker calls another.
 func (f *forwarder) peerURL(at ownership.Location) (string, error) {
-	if webURL := at.Web().For(f.opts.PeerTLS); webURL != "" {
+	if webURL := at.Web().For(f.tls); webURL != "" {
 		return webURL, nil
 	}
 	return "", fmt.Errorf("%w: %s", errNoWebURL, at.Service().Any())
@@ -174,7 +185,7 @@ func (c peerCall) send(ctx context.Context, client *http.Client, target string) 
 
 // listener returns the listener that a request names, or else that of the port.
 func (f *forwarder) listener(r *http.Request) string {
-	return cmp.Or(r.URL.Query().Get("listenerName"), r.Header.Get(headerListener), f.opts.Listener)
+	return cmp.Or(r.URL.Query().Get("listenerName"), r.Header.Get(headerListener), f.defaultListener)
 }
 
 // clientWebURLs returns the addresses at which the sender of r reaches a broker's HTTP ports.

@@ -5,7 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/frontend/admin/functions"
+	"geminga/pkg/frontend/admin/inventory"
+	"geminga/pkg/frontend/admin/kafkagroups"
+	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/security/authz"
 )
@@ -57,31 +61,37 @@ type section struct {
 
 // routes is the table. The rows of each section stand beside their handlers.
 func routes(o *Options, g *guard, ps *health.Handler) []section {
-	b := o.Broker
-	owners := &forwarder{o, b.Lookups, b.Listeners, b.Catalog}
+	b, core := o.Broker, o.Broker.Core
+	owners := &forwarder{
+		peers{o.Client, o.PeerTLS, o.CheckTimeout}, o.Listener, o.Authenticator != nil, b.Lookups, b.Listeners, b.Catalog,
+	}
 	adapt := &adapter{o.RequestTimeout, o.Logger, owners}
 
-	clusters := &clustersAPI{adapt, b.Clusters}
-	brokers := &brokersAPI{adapt, owners, ps, o.Health != nil, b.Brokers, b.DynamicConfig}
+	clusters := &clustersAPI{adapt, core.Catalog.Clusters}
+	brokers := &brokersAPI{adapt, owners, ps, o.Health != nil, core.Owners.Brokers, b.DynamicConfig}
 	configuration := &configurationAPI{adapt, b.DynamicConfig}
-	bundles := &bundlesAPI{adapt, owners, b.Namespaces, b.TopicLists, b.Lookups, b.Bundles}
+	bundles := &bundlesAPI{adapt, owners, b.Namespaces, b.TopicLists, b.Lookups, core.Balancer.Bundles}
 	namespaces := &namespacesAPI{
-		adapt, owners, bundles, b.Tenants, b.Namespaces, b.Policies, b.Topics, b.Subscriptions, b.ForceDeleter,
+		adapt, owners, bundles, b.Tenants, b.Namespaces, b.Policies, b.Topics, b.Subscriptions, core.Catalog.ForceDeleter,
 	}
 	subscriptions := &subscriptionsAPI{adapt, owners, b.Catalog, b.Topics, b.Subscriptions, b.Messages}
-	topics := &topicsAPI{adapt, owners, subscriptions, b.Catalog, b.Topics, b.Policies, b.Replicators}
+	topics := &topicsAPI{adapt, owners, subscriptions, b.Catalog, b.Topics, b.Policies, core.Replicators}
 	messages := &messagesAPI{adapt, owners, b.Messages}
 	policies := &policiesAPI{adapt, g, b.Policies}
-	stats := &statsAPI{adapt, owners, b.Catalog, b.Topics, b.Policies, b.Stats}
+	stats := &statsAPI{adapt, owners, b.Catalog, b.Topics, b.Policies, core.Stats}
 	schemas := &schemasAPI{adapt, b.Schemas, stats}
-	session := &sessionAPI{adapt, o, g}
-	browsing := &browseAPI{adapt, owners, b.Catalog, b.Messages, b.Schemas, b}
+	session := &sessionAPI{adapt, g, o.Authenticator, core.Owners.Brokers, core.Options.Standalone, o.WebSocket, b.Kafka != nil}
+	browsing := &browseAPI{adapt, owners, b.Catalog, b.Messages, b.Schemas, core.Topics.Messages, b.Kafka != nil}
 	survey := newSurveyAPI(adapt, o, g, ps)
-	kafka := newKafkaAPI(adapt, g, survey.inventory)
-	txns := &transactionsAPI{adapt, owners, g, b.Transactions, b.TopicTransactions}
+	kafka, groups := kafkaRoutes(adapt, g, b, survey.inventory)
+	access := &accessAPI{on: adapt, store: core.Catalog.Access, authorizer: core.Catalog.Authorizer}
+	if b.Kafka != nil {
+		access.checkGroup = groups.Check
+	}
+	txns := &transactionsAPI{adapt, owners, g, core.Transactions, core.Topics}
 
-	stores := &storesAPI{adapt, b.Offloader, b.Backups}
-	code := &functionsAPI{adapt, g, o.Worker, functions.Packages{Store: b.Packages}}
+	stores := &storesAPI{adapt, core.Topics.Admin, core.Backups}
+	code := &functionsAPI{adapt, g, o.Worker, functions.Packages{Store: core.Packages}}
 	return []section{
 		{"Clusters", clusters.clusterRoutes()},
 		{"Brokers", brokers.brokerRoutes()},
@@ -91,7 +101,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Subscriptions of a namespace", namespaces.namespaceBacklogRoutes()},
 		{"Lists of topics", bundles.listRoutes()},
 		{"Topics", topics.topicRoutes()},
-		{"Scalable topics", (&scalableAPI{adapt, b.Scalable, policies}).scalableRoutes()},
+		{"Scalable topics", (&scalableAPI{adapt, core.Scalable, policies}).scalableRoutes()},
 		{"Subscriptions", subscriptions.subscriptionRoutes()},
 		{"Backlogs", subscriptions.backlogRoutes()},
 		{"Geo-replication", subscriptions.replicationRoutes()},
@@ -102,7 +112,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Policies", policies.policyRoutes()},
 		{"Properties", policies.propertyRoutes()},
 		{"Permissions", policies.permissionRoutes()},
-		{"ACLs, users and quotas", accessRoutes(adapt, b, kafka.cluster)},
+		{"ACLs, users and quotas", access.accessRoutes()},
 		{"Statistics", stats.statsRoutes()},
 		{"Schemas", schemas.schemaRoutes()},
 		{"Transactions", txns.transactionRoutes()},
@@ -112,7 +122,46 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 			"Beyond Pulsar", slices.Concat(session.sessionRoutes(), survey.surveyRoutes(), browsing.browseRoutes(),
 				policies.levelRoutes()),
 		},
-		{"Kafka's groups, configs and offsets", kafka.kafkaRoutes()},
+		{"Kafka's groups, configs and offsets", kafka},
 		{"Not served", notServedRoutes()},
 	}
+}
+
+func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *surveyAPI {
+	a := &surveyAPI{on: on, peers: on.owners.peers, guard: g, roster: o.Roster, schemas: o.Broker.Schemas}
+	core := o.Broker.Core
+	brokers := core.Owners.Brokers
+	a.inventory = inventory.New(inventory.Sources{
+		Stats: core.Stats, Lists: core.Catalog.Lists, Tenants: core.Catalog.Tenants, Live: brokers.Live, OpenAt: a.openAt,
+	})
+	a.overview = overview.New(overview.Sources{
+		Version: brokers.Version, Counters: core.Stats.Counters, Readiness: probes.Readiness, Storage: o.Storage,
+		Live: brokers.Live, Leader: brokers.Leader, PulseAt: a.pulseAt, Topics: a.inventory.Current,
+		Backups: backupsOf(core.Backups), Roster: o.Roster,
+	})
+	a.checkup = checkup{
+		Daemon: o.Daemon, Standalone: core.Options.Standalone, Live: brokers.Live, ReportAt: a.reportAt, Topics: a.inventory.Current,
+		Policies: core.Catalog.Policies,
+	}
+	return a
+}
+
+// kafkaRoutes also returns the groups of the whole cluster. Without a Kafka listener, each route answers that it is off.
+func kafkaRoutes(on *adapter, g *guard, b *Broker, list *inventory.Inventory) ([]route, *kafkagroups.Cluster) {
+	core, cluster := b.Core, &kafkagroups.Cluster{}
+	groups := &kafkaGroupsAPI{on, on.owners.peers, g, b.Kafka, core.Owners.Brokers, list, cluster}
+	topics := &kafkaTopicsAPI{on, on.owners, b.Kafka, core.Topics.Messages, cluster}
+	shares := &shareAPI{on, b.Kafka, core.Topics.Subscriptions}
+	*cluster = kafkagroups.Cluster{
+		Coordinator: groups.coordinatorOf, Brokers: groups.everyBroker, Topic: core.Catalog.Describe, Range: topics.rangeAtOwner,
+		Authorize: core.Catalog.Authorizer.Authorize,
+		Passes:    func(err error) bool { return statusOf(err) == http.StatusServiceUnavailable },
+	}
+	rows := slices.Concat(groups.kafkaGroupRoutes(), topics.kafkaTopicRoutes(), shares.shareRoutes())
+	if b.Kafka == nil {
+		for i := range rows {
+			rows[i].serve = on.broker(func(http.ResponseWriter, *http.Request) error { return kafkaadmin.ErrOff })
+		}
+	}
+	return rows, cluster
 }

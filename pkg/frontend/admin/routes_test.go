@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "rewrite the tables of docs/reference/ad
 
 func allRoutes() []section {
 	return routes(&Options{
-		Broker: &Broker{}, Options: health.Options{Health: func(context.Context) error { return nil }},
+		Broker: &Broker{Core: emptyCore()}, Options: health.Options{Health: func(context.Context) error { return nil }},
 	}, &guard{}, &health.Handler{})
 }
 

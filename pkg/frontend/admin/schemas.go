@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strconv"
 
-	"geminga/pkg/frontend/admin/schemajson"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/observe/health"
@@ -58,7 +57,7 @@ func (a *schemasAPI) withSchema(serve func(schemaCall, context.Context) error) h
 	return a.on.topic(func(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 		err := serve(schemaCall{w, r, a.schemas, a.schemas.SchemaRegistry(), name, schema.IDOf(name), a.stats}, r.Context())
 		switch {
-		case errors.Is(err, schemajson.ErrBadRequest):
+		case errors.Is(err, errBadSchemaRequest):
 			health.WriteReason(w, http.StatusBadRequest, err.Error())
 		case errors.Is(err, schema.ErrNotFound):
 			health.WriteReason(w, http.StatusNotFound, "Schema not found") // Pulsar's words, which tools look for
@@ -81,21 +80,21 @@ func (c schemaCall) get(ctx context.Context) (err error) {
 	version := int64(schema.Latest)
 	if text := c.r.PathValue("version"); text != "" {
 		if version, err = strconv.ParseInt(text, 10, 64); err != nil {
-			return fmt.Errorf("%w: the version %.40q is not a number", schemajson.ErrBadRequest, text)
+			return fmt.Errorf("%w: the version %.40q is not a number", errBadSchemaRequest, text)
 		}
 		if version < 0 {
 			return schema.ErrNotFound
 		}
 	}
 	s, err := c.registry.Get(ctx, c.id, version)
-	return c.answer(http.StatusOK, schemajson.AnswerOf(s), err)
+	return c.answer(http.StatusOK, schemaAnswerOf(s), err)
 }
 
 func (c schemaCall) list(ctx context.Context) error {
 	all, err := c.registry.All(ctx, c.id)
-	answers := make([]schemajson.Answer, len(all))
+	answers := make([]schemaAnswer, len(all))
 	for i, s := range all {
-		answers[i] = schemajson.AnswerOf(s)
+		answers[i] = schemaAnswerOf(s)
 	}
 	return c.answer(http.StatusOK, map[string]any{"getSchemaResponses": answers}, err)
 }
@@ -132,14 +131,14 @@ func (c schemaCall) check(ctx context.Context) error {
 }
 
 func (c schemaCall) proposal(ctx context.Context) (s schema.Schema, strategy policy.SchemaStrategy, err error) {
-	if s, err = schemajson.Read(c.r.Body); err == nil {
+	if s, err = readSchema(c.r.Body); err == nil {
 		strategy, err = c.broker.SchemaStrategy(ctx, c.topic)
 	}
 	return s, strategy, err
 }
 
 func (c schemaCall) find(ctx context.Context) error {
-	s, err := schemajson.Read(c.r.Body)
+	s, err := readSchema(c.r.Body)
 	if err != nil {
 		return err
 	}

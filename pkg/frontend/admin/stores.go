@@ -21,7 +21,7 @@ const pathBackups = pathOwn + "/backups"
 // storesAPI serves what has to do with object stores: offloading and backups.
 type storesAPI struct {
 	on      *adapter
-	offload Offloader
+	offload *serving.Topics
 	backups *backup.Service
 }
 

@@ -56,7 +56,7 @@ func (a *subscriptionsAPI) listSubscriptions(name naming.TopicName, w http.Respo
 		}
 		return list(c)
 	}, func(n int) error {
-		ctx, cancel := context.WithTimeout(r.Context(), a.owners.opts.CheckTimeout)
+		ctx, cancel := context.WithTimeout(r.Context(), a.owners.checkTimeout)
 		defer cancel()
 		connected, _ := a.connected(r.WithContext(ctx), name, n)
 		return list(connected...)

@@ -9,12 +9,11 @@ import (
 	"slices"
 
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/frontend/admin/checkup"
+	"geminga/pkg/broker/roster"
 	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
-	"geminga/pkg/observe/health"
 	"geminga/pkg/sys/selfreport"
 )
 
@@ -28,28 +27,13 @@ const (
 // surveyAPI serves the views of the whole cluster. They show each caller only what it may see.
 type surveyAPI struct {
 	on        *adapter
-	opts      *Options
+	peers     peers
 	guard     *guard
+	roster    *roster.Roster
+	schemas   Schemas
 	inventory *inventory.Inventory
 	overview  *overview.Overview
-	checkup   checkup.Sources
-}
-
-func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *surveyAPI {
-	a, b := &surveyAPI{on: on, opts: o, guard: g}, o.Broker
-	a.inventory = inventory.New(inventory.Sources{
-		Stats: b.Stats, Lists: b.AllTopics, Tenants: b.AllTenants, Live: b.Brokers.Live, OpenAt: a.openAt,
-	})
-	a.overview = overview.New(overview.Sources{
-		Version: b.Brokers.Version, Counters: b.Stats.Counters, Readiness: probes.Readiness, Storage: o.Storage,
-		Live: b.Brokers.Live, Leader: b.Brokers.Leader, PulseAt: a.pulseAt, Topics: a.inventory.Current,
-		Backups: backupsOf(b.Backups), Roster: o.Roster,
-	})
-	a.checkup = checkup.Sources{
-		Daemon: o.Daemon, Standalone: b.Standalone, Live: b.Brokers.Live, ReportAt: a.reportAt, Topics: a.inventory.Current,
-		Policies: b.AllPolicies,
-	}
-	return a
+	checkup   checkup
 }
 
 func (a *surveyAPI) surveyRoutes() []route {
@@ -97,7 +81,7 @@ func (a *surveyAPI) serveOverview(w http.ResponseWriter, r *http.Request) error 
 }
 
 func (a *surveyAPI) serveForget(w http.ResponseWriter, r *http.Request) error {
-	return replyNoContent(w, a.opts.Roster.Forget(r.Context(), r.PathValue("broker")))
+	return replyNoContent(w, a.roster.Forget(r.Context(), r.PathValue("broker")))
 }
 
 func (a *surveyAPI) withReports(answer func(ctx context.Context, details bool) any) http.HandlerFunc {
@@ -139,7 +123,7 @@ func listReplicators(_ context.Context, l listing) (any, error) {
 }
 
 func (a *surveyAPI) listSchemas(ctx context.Context, l listing) (any, error) {
-	return l.Schemas(ctx, a.opts.Broker.Schemas.SchemaRegistry(), l.viewer, l.query)
+	return l.Schemas(ctx, a.schemas.SchemaRegistry(), l.viewer, l.query)
 }
 
 func (a *surveyAPI) fromSnapshot(list func(context.Context, listing) (any, error)) http.HandlerFunc {
@@ -210,9 +194,9 @@ func (a *surveyAPI) openAt(ctx context.Context, m ownership.Member, only invento
 }
 
 func (a *surveyAPI) ask(ctx context.Context, m ownership.Member, path string, answer any) error {
-	webURL := m.Web().For(a.opts.PeerTLS)
+	webURL := m.Web().For(a.peers.tls)
 	if webURL == "" {
 		return fmt.Errorf("%s has no web port that this broker may use", m.Name())
 	}
-	return peerCall{method: http.MethodGet, answer: answer}.send(ctx, a.opts.Client, webURL+path)
+	return peerCall{method: http.MethodGet, answer: answer}.send(ctx, a.peers.client, webURL+path)
 }

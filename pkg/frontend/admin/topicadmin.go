@@ -25,7 +25,10 @@ type TopicAdmin struct {
 
 // NewTopicAdmin returns one that calls other brokers as Options.Client and Options.PeerTLS say.
 func NewTopicAdmin(core *broker.Core, client *http.Client, peerTLS bool) *TopicAdmin {
-	owners := &forwarder{&Options{Client: client, PeerTLS: peerTLS}, core.Owners.Lookups, core.Owners.Listeners, core.Catalog}
+	owners := &forwarder{
+		peers:   peers{client: client, tls: peerTLS},
+		lookups: core.Owners.Lookups, listeners: core.Owners.Listeners, catalog: core.Catalog,
+	}
 	subscriptions := &subscriptionsAPI{owners: owners, catalog: core.Catalog, subscriptions: core.Topics.Subscriptions}
 	api := topicsAPI{owners: owners, subscriptions: subscriptions, catalog: core.Catalog, topics: core.Topics.Admin}
 	return &TopicAdmin{api, core.Topics.Subscriptions, core.Owners.Live}

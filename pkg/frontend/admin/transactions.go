@@ -163,7 +163,7 @@ func (q perCoordinator[T]) gather(ctx context.Context, a *transactionsAPI) (map[
 			return err
 		}
 		query := url.Values{queryCoordinator: {strconv.Itoa(used[i])}, queryAuthoritative: {strconv.FormatBool(!at.Owned)}}
-		return peerCall{method: http.MethodGet, answer: &each[i]}.send(ctx, a.owners.opts.Client, webURL+q.path+"?"+query.Encode())
+		return peerCall{method: http.MethodGet, answer: &each[i]}.send(ctx, a.owners.client, webURL+q.path+"?"+query.Encode())
 	})
 	all := map[int]T{}
 	for i, n := range used {

@@ -148,7 +148,7 @@ func positionInPendingAck(st *topic.TransactionStats, r *http.Request) (any, err
 // addPositions asks the participants of a transaction. One that does not answer in time is shown without, since that may be why
 // the operator looks.
 func (a *transactionsAPI) addPositions(ctx context.Context, id txn.ID, members []txnstate.Member, to *transactionMetadata) {
-	ctx, cancel := context.WithTimeout(ctx, a.owners.opts.CheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, a.owners.checkTimeout)
 	defer cancel()
 	found := make([]positions, len(members))
 	_ = jobs.Each(len(members), func(i int) error { return a.findPositions(ctx, id, members[i].Participant, &found[i]) })
@@ -195,5 +195,5 @@ func (a *transactionsAPI) findPositions(ctx context.Context, id txn.ID, p txnsta
 		path = "/transactionInPendingAckStats" + path + strings.TrimPrefix(subscriptionPath(p.Name), "/subscription")
 	}
 	target := fmt.Sprintf("%s%s%s/%d/%d?%s=%t", webURL, pathTransactions, path, id.Most, id.Least, queryAuthoritative, !at.Owned)
-	return peerCall{method: http.MethodGet, answer: found}.send(ctx, a.owners.opts.Client, target)
+	return peerCall{method: http.MethodGet, answer: found}.send(ctx, a.owners.client, target)
 }

@@ -1,4 +1,4 @@
-package schemajson
+package admin
 
 import (
 	"bytes"
@@ -12,11 +12,14 @@ import (
 	"geminga/pkg/schemas/schema"
 )
 
-// ErrBadRequest says that a request about a schema has not the form that Pulsar's clients send.
-var ErrBadRequest = errors.New("bad request")
+// This file converts between a topic's schema and the JSON in which Pulsar's REST takes and shows it. That differs from the
+// binary protocol's form for pairs of a key and a value.
 
-// Answer is one version of a schema.
-type Answer struct {
+// errBadSchemaRequest says that a request about a schema has not the form that Pulsar's clients send.
+var errBadSchemaRequest = errors.New("bad request")
+
+// schemaAnswer is one version of a schema.
+type schemaAnswer struct {
 	Version    int64             `json:"version"`
 	Type       string            `json:"type"`
 	Timestamp  int64             `json:"timestamp"`
@@ -24,9 +27,9 @@ type Answer struct {
 	Properties map[string]string `json:"properties"`
 }
 
-// AnswerOf returns a stored schema in the form of the REST.
-func AnswerOf(s schema.Stored) Answer {
-	return Answer{s.Version, s.Type.String(), s.Timestamp, schemaText(s.Schema), s.Properties}
+// schemaAnswerOf returns a stored schema in the form of the REST.
+func schemaAnswerOf(s schema.Stored) schemaAnswer {
+	return schemaAnswer{s.Version, s.Type.String(), s.Timestamp, schemaText(s.Schema), s.Properties}
 }
 
 // schemaText is a schema's data as the admin API shows it: a key/value pair as JSON.
@@ -56,8 +59,8 @@ func partData(text json.RawMessage) []byte {
 	return compact.Bytes()
 }
 
-// Read decodes the schema in the body of a request.
-func Read(body io.Reader) (s schema.Schema, err error) {
+// readSchema decodes the schema in the body of a request.
+func readSchema(body io.Reader) (s schema.Schema, err error) {
 	var posted struct {
 		Type, Schema string
 		Properties   map[string]string
@@ -66,7 +69,7 @@ func Read(body io.Reader) (s schema.Schema, err error) {
 		if _, tooLong := errors.AsType[*http.MaxBytesError](err); tooLong {
 			return s, fmt.Errorf("%w: the body is too long; a schema has at most %d bytes", schema.ErrInvalid, schema.MaxSize)
 		}
-		return s, fmt.Errorf(`%w: the body must be {"type":…,"schema":…,"properties":{…}}: %w`, ErrBadRequest, err)
+		return s, fmt.Errorf(`%w: the body must be {"type":…,"schema":…,"properties":{…}}: %w`, errBadSchemaRequest, err)
 	}
 	s = schema.Schema{Data: []byte(posted.Schema), Properties: posted.Properties}
 	s.Type, err = schema.ParseType(posted.Type)

@@ -1,4 +1,4 @@
-package accessapi
+package admin
 
 import (
 	"cmp"
@@ -15,37 +15,37 @@ import (
 	"geminga/pkg/security/authz"
 )
 
-// Verdict says whether a role may do something, and by which rule.
-type Verdict struct {
+// accessVerdict says whether a role may do something, and by which rule.
+type accessVerdict struct {
 	Allowed bool         `json:"allowed"`
 	Reason  string       `json:"reason"`
 	ACL     *acl.Binding `json:"acl,omitempty"`
 }
 
 // Check asks the same code as a client's request would. Anybody may ask about itself.
-func (a *API) Check(ctx context.Context, query url.Values) (Verdict, error) {
+func (a *accessAPI) Check(ctx context.Context, query url.Values) (accessVerdict, error) {
 	who, err := a.identityIn(ctx, query)
 	if err != nil {
-		return Verdict{}, err
+		return accessVerdict{}, err
 	}
 	t, request, err := a.requestIn(query)
 	if err != nil {
-		return Verdict{}, err
+		return accessVerdict{}, err
 	}
-	d := a.Authorizer.DecideNow(ctx, who, request)
-	if d.Err == nil && d.OnlyOwn && t == acl.Group && a.CheckGroup != nil {
-		d.Err = a.CheckGroup(ctx, who, request.Need, request.Name)
+	d := a.authorizer.DecideNow(ctx, who, request)
+	if d.Err == nil && d.OnlyOwn && t == acl.Group && a.checkGroup != nil {
+		d.Err = a.checkGroup(ctx, who, request.Need, request.Name)
 	}
 	if d.Err != nil && !errors.Is(d.Err, authz.ErrDenied) {
-		return Verdict{}, d.Err
+		return accessVerdict{}, d.Err
 	}
-	return Verdict{d.Err == nil, strings.TrimPrefix(d.Reason(), authz.ErrDenied.Error()+": "), d.ACL}, nil
+	return accessVerdict{d.Err == nil, strings.TrimPrefix(d.Reason(), authz.ErrDenied.Error()+": "), d.ACL}, nil
 }
 
-func (a *API) identityIn(ctx context.Context, query url.Values) (who auth.Identity, err error) {
+func (a *accessAPI) identityIn(ctx context.Context, query url.Values) (who auth.Identity, err error) {
 	who = auth.FromContext(ctx)
 	if role := query.Get("role"); role != "" && role != who.Client() {
-		if err := a.Authorizer.Authorize(ctx, who, authz.Request{Need: authz.DescribeCluster}); err != nil {
+		if err := a.authorizer.Authorize(ctx, who, authz.Request{Need: authz.DescribeCluster}); err != nil {
 			return who, err
 		}
 		who = auth.Identity{Role: role}
@@ -59,7 +59,7 @@ func (a *API) identityIn(ctx context.Context, query url.Values) (who auth.Identi
 	return who, nil
 }
 
-func (a *API) requestIn(query url.Values) (t acl.ResourceType, _ authz.Request, _ error) {
+func (a *accessAPI) requestIn(query url.Values) (t acl.ResourceType, _ authz.Request, _ error) {
 	var op acl.Operation
 	err := cmp.Or(t.UnmarshalText([]byte(query.Get("resourceType"))), op.UnmarshalText([]byte(query.Get("operation"))))
 	need, name := authz.NeedOf(t, op), query.Get("name")
@@ -71,7 +71,7 @@ func (a *API) requestIn(query url.Values) (t acl.ResourceType, _ authz.Request, 
 	case t != acl.Topic:
 		return t, authz.Request{Need: need, Name: name}, nil
 	case !strings.Contains(name, "/"):
-		name = a.Store.Home().String() + "/" + name
+		name = a.store.Home().String() + "/" + name
 	}
 	topic, err := naming.ParseTopicName(name)
 	return t, authz.OnTopic(need, topic, query.Get("subscription")), err

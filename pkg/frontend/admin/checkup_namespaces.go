@@ -1,4 +1,4 @@
-package checkup
+package admin
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 // systemNamespace has the coordinators, whose logs the broker trims itself.
 const systemNamespace = "pulsar/system"
 
-func (from *Sources) namespaces(ctx context.Context) (all []selfreport.Namespace, _ error) {
+func (from *checkup) namespaces(ctx context.Context) (all []selfreport.Namespace, _ error) {
 	policies, err := from.Policies.All(ctx)
 	if err != nil {
 		return nil, err

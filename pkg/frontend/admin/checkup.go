@@ -1,4 +1,4 @@
-package checkup
+package admin
 
 import (
 	"cmp"
@@ -16,7 +16,10 @@ import (
 	"geminga/pkg/sys/selfreport"
 )
 
-const timeout = 10 * time.Second
+// The checkup collects the reports of all daemons for geminga doctor, which may be able to reach only one broker. It opens no
+// topic and changes nothing. Whatever does not answer in time is named, and the rest is still answered.
+
+const checkupTimeout = 10 * time.Second
 
 // Daemon is what only the program around the broker knows.
 type Daemon struct {
@@ -24,8 +27,8 @@ type Daemon struct {
 	Bookies *bookieclient.Client
 }
 
-// Sources are where the reports come from.
-type Sources struct {
+// checkup are where the reports come from.
+type checkup struct {
 	Daemon
 	Standalone bool
 	Live       func() []ownership.Member // this broker first
@@ -36,8 +39,8 @@ type Sources struct {
 }
 
 // Collect asks all at once.
-func (from *Sources) Collect(ctx context.Context, details bool) *selfreport.Cluster {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+func (from *checkup) Collect(ctx context.Context, details bool) *selfreport.Cluster {
+	ctx, cancel := context.WithTimeout(ctx, checkupTimeout)
 	defer cancel()
 	live, bookies := from.Live(), from.Bookies.Storage().Bookies
 	if from.Standalone {
@@ -51,11 +54,11 @@ func (from *Sources) Collect(ctx context.Context, details bool) *selfreport.Clus
 		if i == 0 {
 			report = func() (*selfreport.Daemon, error) { return from.Report(details), nil }
 		}
-		asked.Go(func() { c.Brokers[i] = ask(m.Name(), report) })
+		asked.Go(func() { c.Brokers[i] = askForReport(m.Name(), report) })
 	}
 	for i, b := range bookies {
 		report := func() (*selfreport.Daemon, error) { return from.reportOfBookie(ctx, b, details) }
-		asked.Go(func() { c.Bookies[i] = ask(b.ID, report) })
+		asked.Go(func() { c.Bookies[i] = askForReport(b.ID, report) })
 	}
 	var err error
 	c.Namespaces, err = from.namespaces(ctx)
@@ -67,7 +70,7 @@ func (from *Sources) Collect(ctx context.Context, details bool) *selfreport.Clus
 	return c
 }
 
-func (from *Sources) reportOfBookie(ctx context.Context, b bookieclient.BookieState, details bool) (*selfreport.Daemon, error) {
+func (from *checkup) reportOfBookie(ctx context.Context, b bookieclient.BookieState, details bool) (*selfreport.Daemon, error) {
 	if b.State == bookieclient.Silent {
 		return nil, errors.New("it is silent")
 	}
@@ -79,7 +82,7 @@ func (from *Sources) reportOfBookie(ctx context.Context, b bookieclient.BookieSt
 	return d, json.Unmarshal(text, d)
 }
 
-func ask(name string, report func() (*selfreport.Daemon, error)) selfreport.Answer {
+func askForReport(name string, report func() (*selfreport.Daemon, error)) selfreport.Answer {
 	a := selfreport.Answer{Name: name, Asked: time.Now()}
 	switch d, err := report(); {
 	case errors.Is(err, errors.ErrUnsupported):

@@ -1,4 +1,4 @@
-package entryheader
+package admin
 
 import (
 	"encoding/base64"
@@ -15,8 +15,11 @@ import (
 	"geminga/pkg/broker/serving"
 )
 
-// Add gives an answer the headers of an entry.
-func Add(to http.Header, id serving.MessageID, e *serving.StoredEntry) {
+// This file writes the metadata of a stored entry as the HTTP headers that Pulsar's admin clients read. The routes that peek at a
+// message or read one by its id answer so. The body is then the message, or its whole batch.
+
+// addEntryHeaders gives an answer the headers of an entry.
+func addEntryHeaders(to http.Header, id serving.MessageID, e *serving.StoredEntry) {
 	h := entryHeader(to)
 	h.add("Message-ID", fmt.Sprintf("%d:%d", id.Ledger, id.Entry))
 	h.addTimes(e)
@@ -51,13 +54,13 @@ func addOptional[T any](h entryHeader, name string, value *T) {
 
 func (h entryHeader) addTimes(e *serving.StoredEntry) {
 	md := e.Metadata
-	h.add("publish-time", Date(int64(md.GetPublishTime())))
+	h.add("publish-time", pulsarDate(int64(md.GetPublishTime())))
 	for name, millis := range map[string]int64{
 		"event-time": int64(md.GetEventTime()), "deliver-at-time": md.GetDeliverAtTime(),
 		"Broker-Entry-METADATA-timestamp": int64(e.Broker.Timestamp),
 	} {
 		if millis != 0 {
-			h.add(name, Date(millis))
+			h.add(name, pulsarDate(millis))
 		}
 	}
 }
@@ -129,7 +132,7 @@ func asciiJSON(properties map[string]string) string {
 	return out.String()
 }
 
-// Date is how Pulsar writes times.
-func Date(millis int64) string {
+// pulsarDate is how Pulsar writes times.
+func pulsarDate(millis int64) string {
 	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }
