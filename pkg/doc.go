@@ -39,6 +39,7 @@
 //	schemas       Pulsar's schemas (schema), Confluent's registry (subjects), the bridge between them, and parsers and codecs
 //	transactions  the state machines of transactions: of a coordinator, of a topic and of a subscription
 //	kafkalog      a topic as Kafka clients see it: record batches, offsets, idempotent producers and consumer positions
+//	keyspace      the table of all that is stored in the metadata, from which backups, restores and deletions work
 //	log           the managed ledger, which chains ledgers into a topic's log; its cursors, caches and stored list of ledgers
 //	remote        our clients of Pulsar's binary protocol and of the admin REST API
 //	storage       bookies, their journal and their client; the state machines of ledgers and metadata

@@ -18,7 +18,7 @@ import (
 // folders lists the folders of pkg from the lowest to the highest. A package may import those of its own folder and of the folders
 // before it, so no two folders import each other. A new package needs no entry here.
 var folders = strings.Fields(`
-	sys observe messaging security storage remote log kafkalog transactions schemas backups topics broker frontend migration cli
+	sys observe messaging security storage remote log keyspace kafkalog transactions schemas backups topics broker frontend migration cli
 	testkit model`)
 
 // sharedByFrontends are the packages in frontend that are no protocol of their own.
@@ -126,7 +126,7 @@ func TestEveryFolderIsOnTheMap(t *testing.T) {
 
 func TestFoldersImportOnlyLowerFolders(t *testing.T) {
 	eachImport(t, func(t *testing.T, importer, path string, ours bool) {
-		if ours && rank(path) > rank(importer) && !isIn(importer, []string{"backups/cut", "backups/restore"}) {
+		if ours && rank(path) > rank(importer) {
 			t.Errorf("%s imports %s, which is in a higher folder", importer, path)
 		}
 	})

@@ -19,6 +19,7 @@ import (
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
 	"geminga/pkg/broker/txncoordinator"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
@@ -33,7 +34,8 @@ import (
 func (s *Server) assemble() (err error) {
 	o := s.Options
 	calls := stats.NewCallMeter(o.Metrics.MaxSeries)
-	s.Metadata = metastore.New(calls.Measure(o.Store), o.Watch, s.Lifecycle)
+	s.State = new(keyspace.Table)
+	s.Metadata = metastore.New(s.State.Guard(calls.Measure(o.Store)), o.Watch, s.Lifecycle)
 	s.Settings = &DynamicConfig{meta: s.Metadata, own: o.Settings, log: s.log, reconfigure: s.Reconfigure}
 	if err := s.Settings.open(); err != nil {
 		return err
@@ -41,11 +43,14 @@ func (s *Server) assemble() (err error) {
 	if err := s.assembleStores(); err != nil {
 		return err
 	}
-	s.Catalog = catalog.New(s.catalogOptions(calls.SchemaCall), s.Metadata, s.Lifecycle)
+	s.Catalog = catalog.New(s.catalogOptions(calls.SchemaCall), s.Metadata, s.State, s.Lifecycle)
 	s.Packages = packages.New(o.Packages, packages.Env{
 		Metadata: s.Metadata, Bookies: s.Bookies, WhileExists: s.Catalog.Namespaces.WhileExists,
 		Source: func(l ledgerlist.Ledger) archive.Source { return tiering.SourceOf(s.Bookies, s.Stores, l) },
 	})
+	if err := s.declareState(); err != nil {
+		return err
+	}
 	if o.Authenticator != nil {
 		o.Authenticator.AcceptUsers(s.Catalog.Access)
 	}
@@ -109,8 +114,9 @@ func (s *Server) assembleStores() (err error) {
 	}
 	s.Bookies = s.gate.Guard(o.Bookies, s.Metadata.Async)
 	s.Backups, err = backup.New(o.Backup, backup.Env{
-		Stores: s.Stores, Metadata: s.Metadata, Gate: &s.gate, Bookies: o.Bookies, LastEntry: o.LastEntry, ClusterName: o.ClusterName,
-		Logger: s.log, MeterProvider: o.MeterProvider, IsLeader: isLeader, KafkaNamespace: cmp.Or(o.Access.Home, access.DefaultHome()),
+		Stores: s.Stores, Metadata: s.Metadata, State: s.State, Gate: &s.gate, Bookies: o.Bookies, LastEntry: o.LastEntry,
+		ClusterName: o.ClusterName,
+		Logger:      s.log, MeterProvider: o.MeterProvider, IsLeader: isLeader, KafkaNamespace: cmp.Or(o.Access.Home, access.DefaultHome()),
 		Unload: func(ctx context.Context, name naming.TopicName) {
 			_ = s.Topics.Admin.Unload(ctx, name) // an owner that keeps the old list fails when it next stores it
 		},
@@ -136,7 +142,6 @@ func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 		Loaded:             func() []string { return s.Topics.Names() },
 		SettingsAsPolicies: func() policy.Policies { return s.Topics.OptionsAsPolicies() },
 		DeleteScalable:     func(ctx context.Context, name naming.TopicName) error { return s.Scalable.Delete(ctx, name, true) },
-		DeletePackages:     func(ctx context.Context, ns naming.NamespaceName) error { return s.Packages.DeleteNamespace(ctx, ns) },
 		LoadedElsewhere: func(ctx context.Context, ns naming.NamespaceName) []string {
 			return s.Owners.Brokers.NonPersistentTopics(ctx, ns)
 		},

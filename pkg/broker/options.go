@@ -28,6 +28,7 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/txncoordinator"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/backlogcache"
 	"geminga/pkg/log/entrycache"
 	"geminga/pkg/log/managedledger"
@@ -108,6 +109,8 @@ type Options struct {
 	Packages     packages.Options
 	Tiering      tiering.Options
 	Backup       backup.Options
+	// MoreState declares the keys of features that are built on top of this package.
+	MoreState []keyspace.Feature
 
 	Topic        topic.Options
 	Ledger       managedledger.Options

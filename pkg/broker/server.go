@@ -21,6 +21,7 @@ import (
 	"geminga/pkg/broker/sweep"
 	"geminga/pkg/broker/txncoordinator"
 	"geminga/pkg/kafkalog/groupoffsets"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
@@ -31,6 +32,7 @@ type Core struct {
 	Options   *Options // as of the start
 	Lifecycle *metastore.Lifecycle
 	Metadata  *metastore.Store
+	State     *keyspace.Table // what the features store in the metadata
 	Catalog   *catalog.Catalog
 	Owners    *ownership.Owners
 	Topics    *serving.Registry

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"geminga/pkg/backups/manifest"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
@@ -36,14 +37,14 @@ func (s *Service) acceptLoss(ctx context.Context, r *Request, p *progress, resul
 		switch {
 		case !named(n) || checked.whole[at]:
 		case lost == nil:
-			uncertain = append(uncertain, manifest.NameOf(n.users[0].list))
+			uncertain = append(uncertain, s.env.State.Describe(n.users[0].list))
 		default:
 			changed, err := s.dropEverywhere(ctx, n, lost)
 			if err != nil {
 				return err
 			}
 			topics = append(topics, changed...)
-			result.Dropped = append(result.Dropped, n.losses(lost)...)
+			result.Dropped = append(result.Dropped, n.losses(s.env.State, lost)...)
 		}
 	}
 	if err := s.reopen(ctx, topics); err != nil {
@@ -64,10 +65,10 @@ func (s *Service) dropEverywhere(ctx context.Context, n *need, lost *unrepaired)
 			continue
 		}
 		if err := s.env.Metadata.Retry(ctx, func(ctx context.Context) error { return s.drop(ctx, u.list, &n.ledger) }); err != nil {
-			return keys, fmt.Errorf("%s: %w", manifest.NameOf(u.list), err)
+			return keys, fmt.Errorf("%s: %w", s.env.State.Describe(u.list), err)
 		}
 		keys = append(keys, u.list)
-		s.env.Logger.Warn("a lost ledger was dropped on an operator's request", "of", manifest.NameOf(u.list), "ledger", n.ledger.ID,
+		s.env.Logger.Warn("a lost ledger was dropped on an operator's request", "of", s.env.State.Describe(u.list), "ledger", n.ledger.ID,
 			"entries", u.entries)
 	}
 	return keys, nil
@@ -91,10 +92,10 @@ func (s *Service) drop(ctx context.Context, key string, lost *ledgerlist.Ledger)
 	txn := metadata.Txn{}.If(key, item.Version)
 	list := before.Clone()
 	switch {
-	case strings.HasPrefix(key, metadata.PackagesPrefix):
+	case s.env.State.ValueOf(key) == keyspace.File:
 		_, err = s.env.Metadata.Commit(ctx, txn.Then(metadata.Delete(key)))
 		return err
-	case !strings.HasPrefix(key, metadata.TopicsPrefix):
+	case s.env.State.ValueOf(key) == keyspace.StateLog:
 		// A coordinator's log makes no sense with a hole. It is in a store only until it is first loaded after its restore.
 		list.Remove(func(l ledgerlist.Ledger) bool { return !l.OnBookies() })
 	case list.Compacted != nil && isLost(list.Compacted.Ledger()):
@@ -124,8 +125,8 @@ func (s *Service) readList(ctx context.Context, item metadata.Item) (*ledgerlist
 func (s *Service) reopen(ctx context.Context, lists []string) error {
 	var topics []string
 	for _, key := range lists {
-		if strings.HasPrefix(key, metadata.TopicsPrefix) {
-			topics = append(topics, manifest.NameOf(key))
+		if s.env.State.ValueOf(key) == keyspace.Messages {
+			topics = append(topics, s.env.State.Describe(key))
 		}
 	}
 	if len(topics) == 0 {

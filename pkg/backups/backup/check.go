@@ -101,7 +101,7 @@ func (c *checker) examineAll(ctx context.Context, p *tiering.Place, all []*need)
 func (c *checker) examine(ctx context.Context, p *tiering.Place, n *need) (*archive.Damage, error) {
 	found, err := c.repairer.makeWhole(ctx, p, n)
 	if err = c.settle(ctx, n, found, err); err != nil {
-		err = fmt.Errorf("ledger %d of %s: %w", n.ledger.ID, manifest.NameOf(n.users[0].list), err)
+		err = fmt.Errorf("ledger %d of %s: %w", n.ledger.ID, c.service.env.State.Describe(n.users[0].list), err)
 		c.fail(err)
 	}
 	return found, err
@@ -138,7 +138,7 @@ func (c *checker) settle(ctx context.Context, n *need, found *archive.Damage, er
 	if found != nil {
 		c.service.repaired.Add(1)
 		c.service.env.Logger.Warn("damaged or missing objects were replaced from another copy", "store", at.store,
-			"of", manifest.NameOf(n.users[0].list), "found", found)
+			"of", c.service.env.State.Describe(n.users[0].list), "found", found)
 	}
 	if _, known := c.recorded[damagedKey(at)]; known && c.coversRecord(n) {
 		return c.forget(ctx, damagedKey(at))
@@ -162,7 +162,7 @@ func (c *checker) record(ctx context.Context, n *need, lost *unrepaired) error {
 		return err
 	}
 	c.mu.Lock()
-	c.losses[at] = n.losses(lost)
+	c.losses[at] = n.losses(c.service.env.State, lost)
 	if lost.doubt == nil {
 		c.certain[at] = lost
 	}
@@ -172,13 +172,13 @@ func (c *checker) record(ctx context.Context, n *need, lost *unrepaired) error {
 	if known.needs[at] == nil || full && !recorded {
 		return nil
 	}
-	value, err := json.Marshal(known.needs[at].losses(lost))
+	value, err := json.Marshal(known.needs[at].losses(c.service.env.State, lost))
 	if err != nil || string(value) == string(before.Value) {
 		return err
 	}
 	if !recorded {
 		c.service.env.Logger.Error("objects are damaged or missing, and could not be replaced", "store", at.store,
-			"of", manifest.NameOf(n.users[0].list), "reason", lost)
+			"of", c.service.env.State.Describe(n.users[0].list), "reason", lost)
 	}
 	_, err = c.service.env.Metadata.Commit(ctx, metadata.Txn{}.Then(metadata.Put(damagedKey(at), value)))
 	return err

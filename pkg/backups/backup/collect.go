@@ -359,7 +359,7 @@ func (c *collector) markLists(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	lists, err := now.Lists(cut.ListPrefixes()...)
+	lists, err := now.AllLists(c.service.env.State)
 	c.uncopied = map[ledger.ID]bool{}
 	for _, list := range lists {
 		for l := range manifest.LedgersOf(list) {

@@ -232,7 +232,7 @@ func (c *copier) readShared(ctx context.Context, t *transfer) (whole bool, _ err
 	if stays && !t.source.OnBookies() {
 		c.mu.Lock()
 		at := seriesOf(&t.shared.ledger)
-		c.missing[at] = append(c.missing[at], t.shared.losses(lost)...)
+		c.missing[at] = append(c.missing[at], t.shared.losses(c.service.env.State, lost)...)
 		c.mu.Unlock()
 	}
 	if t.copied && stays {

@@ -248,7 +248,7 @@ func TestALostLogOfGroupsIsNamedAndCanBeGivenUp(t *testing.T) {
 		var name string
 		for key, list := range m.Lists {
 			if strings.HasPrefix(key, metadata.GroupLogsPrefix) && len(list.Ledgers) > 0 {
-				name = manifest.NameOf(key)
+				name = s.State.Describe(key)
 				s.must(s.objects.Delete(t.Context(), s.objects.Keys(archive.SeriesOf(&list.Ledgers[0]).Prefix())...))
 			}
 		}

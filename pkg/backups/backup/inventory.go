@@ -116,7 +116,7 @@ func (s *Service) readLists(ctx context.Context) (*inventory, error) {
 	if err != nil {
 		return nil, err
 	}
-	lists, err := now.Lists(cut.ListPrefixes()...)
+	lists, err := now.AllLists(s.env.State)
 	inv := &inventory{state: state, needs: needs{}, onBookies: map[ledger.ID]ledgerlist.Ledger{}}
 	for key, list := range lists {
 		for listed := range manifest.LedgersOf(list) {

@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/backups/manifest"
 	"geminga/pkg/backups/restore"
 	"geminga/pkg/backups/tiering"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 )
@@ -251,9 +252,9 @@ var causeTable = []struct {
 }{
 	{"incomplete", []error{errIncomplete}},
 	{"repaired", []error{errRepaired}},
-	{"notFound", []error{manifest.ErrNoBackup, restore.ErrNothing, errNoHolds, tiering.ErrNoCluster, tiering.ErrUnknownStore}},
-	{"inTheWay", []error{restore.ErrInTheWay}},
-	{"invalid", []error{restore.ErrBadScope, ErrBadRequest, tiering.ErrBadMove, tiering.ErrBadAdoption, tiering.ErrSamePlace, ledger.ErrLargeIDs}},
+	{"notFound", []error{manifest.ErrNoBackup, keyspace.ErrNothing, errNoHolds, tiering.ErrNoCluster, tiering.ErrUnknownStore}},
+	{"inTheWay", []error{keyspace.ErrInTheWay}},
+	{"invalid", []error{keyspace.ErrBadScope, ErrBadRequest, tiering.ErrBadMove, tiering.ErrBadAdoption, tiering.ErrSamePlace, ledger.ErrLargeIDs}},
 	{"conflict", []error{tiering.ErrForked, tiering.ErrStillRunning}},
 }
 

@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/backups/manifest"
 	"geminga/pkg/backups/objectstore"
 	"geminga/pkg/backups/tiering"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/storage/ledger"
 )
@@ -260,7 +261,7 @@ func (w *rewrite) noteFailure(ctx context.Context, source ledgerlist.Ledger, err
 }
 
 // losses says who misses the entries of a series that stays damaged.
-func (n *need) losses(u *unrepaired) (all []manifest.Loss) {
+func (n *need) losses(table *keyspace.Table, u *unrepaired) (all []manifest.Loss) {
 	byList := map[string]int{}
 	for _, user := range n.users {
 		if user.entries <= int64(u.first) {
@@ -271,7 +272,7 @@ func (n *need) losses(u *unrepaired) (all []manifest.Loss) {
 			i = len(all)
 			byList[user.list] = i
 			all = append(all, manifest.Loss{
-				Name: manifest.NameOf(user.list), Ledger: n.ledger.ID, Store: n.ledger.Copy.Store, Series: n.ledger.Copy.Series,
+				Name: table.Describe(user.list), Ledger: n.ledger.ID, Store: n.ledger.Copy.Store, Series: n.ledger.Copy.Series,
 				Bytes: n.ledger.Bytes, Reason: fmt.Sprintf("%.600s", textOf(u)),
 			})
 		}

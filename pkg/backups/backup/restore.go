@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/backups/manifest"
 	"geminga/pkg/backups/restore"
 	"geminga/pkg/backups/tiering"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
@@ -41,7 +42,7 @@ func (s *Service) plan(ctx context.Context, r *Request, b *opened) (*restore.Pla
 		return nil, err
 	}
 	return restore.New(&restore.Input{
-		Request: r.Request, Backup: b.summary, Manifest: b.manifest, Store: b.place.Name, Cluster: now,
+		Table: s.env.State, Request: r.Request, Backup: b.summary, Manifest: b.manifest, Store: b.place.Name, Cluster: now,
 		OwnBackup: taken.isOwn(b.summary, b.place), LastLedgers: lastLedgers, ClusterName: s.env.ClusterName,
 		Home: s.env.KafkaNamespace, Now: time.Now(),
 	})
@@ -185,11 +186,14 @@ type GroupOffset struct {
 	Offset    int64    `json:"offset"`
 }
 
-// GroupReader returns the offsets in one log of Kafka's groups, with those of the transactions that are committing.
-type GroupReader func(replay func(apply func(records []byte, isSnapshot bool) error) error,
-	committing []manifest.KafkaTransaction) ([]GroupOffset, error)
+// GroupReader reads the logs of Kafka groups in a backup.
+type GroupReader struct {
+	Prefix string // of the logs' keys
+	// Offsets returns those in one log, with those of the transactions that are committing.
+	Offsets func(log keyspace.Entries, committing []keyspace.KafkaTransaction) ([]GroupOffset, error)
+}
 
-// ReadGroupsWith is called by the front end that knows the logs of Kafka's groups.
+// ReadGroupsWith is called by the front end that knows the logs of Kafka groups.
 func (s *Service) ReadGroupsWith(read GroupReader) { s.groups.Store(&read) }
 
 // GroupOffsets returns the offsets that a backup has in the topics of a restore, under their new names. Unless the whole cluster
@@ -213,14 +217,12 @@ func (s *Service) GroupOffsets(ctx context.Context, r Request) ([]GroupOffset, e
 		return s.env.Stores.Source(l)
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.Lists)) {
-		if !strings.HasPrefix(key, metadata.GroupLogsPrefix) {
+		if !strings.HasPrefix(key, read.Prefix) {
 			continue
 		}
-		all, err := (*read)(func(apply func([]byte, bool) error) error {
-			return cut.Replay(ctx, m.Lists[key], source, apply)
-		}, m.Committing)
+		all, err := read.Offsets(cut.Entries(ctx, m.Lists[key], source), m.Committing)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", manifest.NameOf(key), err)
+			return nil, fmt.Errorf("%s: %w", s.env.State.Describe(key), err)
 		}
 		for _, o := range all {
 			if to, restored := plan.Topics[o.TopicID]; restored {

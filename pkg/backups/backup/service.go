@@ -17,6 +17,7 @@ import (
 
 	"geminga/pkg/backups/manifest"
 	"geminga/pkg/backups/tiering"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"
@@ -45,6 +46,7 @@ type Options struct {
 type Env struct {
 	Stores   *tiering.Stores
 	Metadata *metastore.Store
+	State    *keyspace.Table
 	Gate     *Gate
 	// Bookies are not those that the Gate guards.
 	Bookies     sharedlog.Bookies

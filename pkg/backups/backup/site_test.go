@@ -228,7 +228,7 @@ func (s *site) deleteTopic(name string) {
 
 func (s *site) setPolicies(name string, edit func(*policy.Policies)) {
 	s.t.Helper()
-	s.must(s.Catalog.Policies.EditTopicPolicies(s.t.Context(), s.name(name), edit))
+	s.must(s.Catalog.Policies.EditTopicPolicies(s.t.Context(), s.name(name).Partitioned(), edit))
 	synctest.Wait()
 }
 

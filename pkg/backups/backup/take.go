@@ -6,12 +6,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"geminga/pkg/backups/cut"
 	"geminga/pkg/backups/manifest"
-	"geminga/pkg/storage/metadata"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -65,7 +64,7 @@ func (s *Service) takeKeepingLedgers(ctx context.Context, l *lease, storeName st
 	missing := (&Checked{losses: c.missing}).missing()
 	summary.MissingLedgers, summary.Missing = len(missing), missing[:min(len(missing), maxReported)]
 	for key, list := range m.Lists {
-		if strings.HasPrefix(key, metadata.TopicsPrefix) {
+		if s.env.State.ValueOf(key) == keyspace.Messages {
 			summary.Partitions++
 		}
 		for copied := range manifest.LedgersOf(list) {
@@ -77,7 +76,7 @@ func (s *Service) takeKeepingLedgers(ctx context.Context, l *lease, storeName st
 
 func (s *Service) cutAndCopy(ctx context.Context, l *lease, c *copier, summary *manifest.Summary) (*manifest.Manifest, error) {
 	c.progress.begin(step{text: "making the cut"})
-	cutter := &cut.Cutter{Metadata: s.env.Metadata, LastEntry: s.env.LastEntry, Source: s.env.Stores.Source}
+	cutter := &cut.Cutter{Metadata: s.env.Metadata, Table: s.env.State, LastEntry: s.env.LastEntry, Source: s.env.Stores.Source}
 	k, err := makeCut(ctx, l, cutter)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 
 	"geminga/pkg/backups/manifest"
 	"geminga/pkg/backups/tiering"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/sys/jobs"
 )
@@ -65,6 +66,7 @@ func withRetries(ctx context.Context, try func() error, final func(error) bool) 
 // transfers copies series into one store, under the names that they have.
 type transfers struct {
 	place    *tiering.Place
+	state    *keyspace.Table
 	repairer *repairer
 	progress *progress
 	suspect  func(ledgerlist.Ledger)
@@ -77,7 +79,7 @@ type transfers struct {
 
 func (s *Service) newTransfers(ctx context.Context, p *tiering.Place, state *tiering.State, progress *progress) *transfers {
 	return &transfers{
-		place: p, repairer: s.newRepairer(ctx, state, progress.add), progress: progress, suspect: s.Suspect,
+		place: p, state: s.env.State, repairer: s.newRepairer(ctx, state, progress.add), progress: progress, suspect: s.Suspect,
 		done: map[seriesAt]int64{}, failed: map[seriesAt]*unrepaired{}, losses: map[seriesAt][]manifest.Loss{},
 	}
 }
@@ -110,7 +112,7 @@ func (t *transfers) copy(ctx context.Context, n *need) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if lost, stays := errors.AsType[*unrepaired](err); stays {
-		t.failed[at], t.losses[at] = lost, n.losses(lost)
+		t.failed[at], t.losses[at] = lost, n.losses(t.state, lost)
 		return nil
 	}
 	if err != nil {

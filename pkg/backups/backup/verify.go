@@ -42,7 +42,7 @@ func (s *Service) verify(ctx context.Context, r *Request, p *progress, result *R
 		if failed[i] == nil {
 			continue
 		}
-		findings = append(findings, fmt.Errorf("%s: %w", manifest.NameOf(n.users[0].list), failed[i]))
+		findings = append(findings, fmt.Errorf("%s: %w", s.env.State.Describe(n.users[0].list), failed[i]))
 		if archive.IsDamage(failed[i]) {
 			damaged = append(damaged, n)
 		} else {
@@ -83,7 +83,7 @@ func (s *Service) repairBackup(ctx context.Context, b *opened, damaged []*need, 
 	var missing []manifest.Loss
 	for _, n := range damaged {
 		if found, is := errors.AsType[*archive.Damage](archive.Verify(ctx, b.place, &n.ledger, func(int64) {})); is {
-			missing = append(missing, n.losses(&unrepaired{damage: found, doubt: errOthersBackup})...)
+			missing = append(missing, n.losses(s.env.State, &unrepaired{damage: found, doubt: errOthersBackup})...)
 		}
 	}
 	manifest.SortLosses(missing)

@@ -1,7 +1,6 @@
 package cut
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,11 +13,9 @@ import (
 
 	"geminga/pkg/backups/archive"
 	"geminga/pkg/backups/manifest"
-	"geminga/pkg/kafkalog/groupoffsets"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/cursor"
 	"geminga/pkg/log/ledgerlist"
-	"geminga/pkg/schemas/schema"
-	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
@@ -30,6 +27,7 @@ var ErrChanged = errors.New("the cluster has changed during the cut")
 // Cutter makes cuts. Its methods block.
 type Cutter struct {
 	Metadata *metastore.Store
+	Table    *keyspace.Table
 	// LastEntry is that of bookieclient.Client.
 	LastEntry func(ledger.Ref, func(ledger.EntryID, error))
 	// Source reads a ledger, wherever it is.
@@ -51,10 +49,10 @@ func (c *Cutter) Take(ctx context.Context) (_ *Cut, err error) {
 		func() { k.coordinators, err = c.coordinatorLogs(ctx) },
 		func() { err = c.checkUndecided(ctx, k.coordinators) }, // spares the rest while a pause has not reached all brokers
 		func() { k.before, err = ReadMetadata(ctx, c.Metadata) },
-		func() { k.groups, err = c.closedLists(ctx, k.before, metadata.GroupLogsPrefix) },
+		func() { k.groups, err = c.closedLists(ctx, k.before, c.listsOf(keyspace.Positions)...) },
 		func() { k.cursors, err = c.cursorEnds(ctx, k.before) },
 		func() { k.after, err = ReadMetadata(ctx, c.Metadata) },
-		func() { k.topics, err = c.closedLists(ctx, k.after, metadata.TopicsPrefix, metadata.PackagesPrefix) },
+		func() { k.topics, err = c.closedLists(ctx, k.after, c.listsOf(keyspace.Data)...) },
 		func() { err = c.checkUndecided(ctx, k.coordinators) },
 		func() { err = checkUntrimmed(k.before, k.topics, k.after) },
 	}
@@ -70,7 +68,7 @@ func (c *Cutter) Take(ctx context.Context) (_ *Cut, err error) {
 func (c *Cutter) cursorEnds(ctx context.Context, m Metadata) ([]*cursor.Capture, error) {
 	var all []*cursor.Capture
 	for key, item := range m {
-		if strings.HasPrefix(key, metadata.CursorsPrefix) {
+		if c.Table.ValueOf(key) == keyspace.Cursor {
 			all = append(all, &cursor.Capture{Record: item})
 		}
 	}
@@ -87,28 +85,31 @@ func (c *Cutter) Describe(ctx context.Context, k *Cut) (_ *manifest.Manifest, wa
 	m := &manifest.Manifest{LastLedger: k.after.LastLedger(), Lists: maps.Clone(k.topics), Records: map[string][]byte{}}
 	maps.Copy(m.Lists, k.groups)
 	maps.Copy(m.Lists, k.coordinators)
-	for key, item := range k.after {
-		if isRecord(key) {
-			m.Records[key] = item.Value
+	k.after.addRecords(c.Table, keyspace.Data, m.Records)
+	k.before.addRecords(c.Table, keyspace.Positions, m.Records)
+	b := &keyspace.Backup{
+		Metadata: c.Metadata, Records: m.Records, Lists: m.Lists, Outcomes: map[string]ledgerlist.Outcomes{},
+		Entries: func(ctx context.Context, list *ledgerlist.Info) keyspace.Entries { return Entries(ctx, list, c.Source) },
+	}
+	for _, f := range c.Table.Features() {
+		if f.CompleteBackup == nil {
+			continue
+		}
+		if err := f.CompleteBackup(ctx, b); err != nil {
+			return nil, nil, ChangedIfGone(err)
 		}
 	}
-	for key, item := range k.before { // they lag behind the groups' logs, and so keep at least what the groups need
-		if strings.HasPrefix(key, groupoffsets.Prefix) {
-			m.Records[key] = item.Value
-		}
-	}
-	if err := cmp.Or(c.addNewSchemas(ctx, m), subjects.AddNewer(ctx, c.Metadata, m.Records)); err != nil {
-		return nil, nil, err
-	}
-	outcomes, err := c.outcomes(ctx, k.coordinators, m)
-	if err != nil {
-		return nil, nil, ChangedIfGone(err)
-	}
+	m.Committing = b.Committing
 	for key, list := range k.topics {
-		markOutcomes(list, outcomes[key])
+		markOutcomes(list, b.Outcomes[key])
 	}
-	warnings, err = c.addCursors(ctx, k, outcomes, m)
+	warnings, err := c.addCursors(ctx, k, b.Outcomes, m)
 	return m, warnings, ChangedIfGone(err)
+}
+
+// listsOf returns the prefixes of the lists that are read in one stage.
+func (c *Cutter) listsOf(stage keyspace.Stage) []string {
+	return c.Table.Prefixes(func(k *keyspace.Kind) bool { return k.IsList() && k.Stage == stage })
 }
 
 // markOutcomes keeps the outcomes of an earlier restore if the topic has stored nothing since.
@@ -120,27 +121,6 @@ func markOutcomes(list *ledgerlist.Info, outcomes ledgerlist.Outcomes) {
 	if len(outcomes.Committed) > 0 {
 		list.Restored = &ledgerlist.Restored{Outcomes: outcomes}
 	}
-}
-
-// addNewSchemas adds the versions that were registered while the ends of the topics were taken. A head is written with its
-// version, and so is read first.
-func (c *Cutter) addNewSchemas(ctx context.Context, m *manifest.Manifest) error {
-	heads, err := c.Metadata.List(ctx, metadata.SchemasPrefix)
-	for _, head := range heads {
-		was, now := schema.HeadOf(m.Records[head.Key]), schema.HeadOf(head.Value)
-		if err != nil || now == was || !now.Live() || was.Live() && now.Series != was.Series {
-			continue
-		}
-		m.Records[head.Key] = head.Value
-		for _, prefix := range now.Prefixes() {
-			items, failed := c.Metadata.List(ctx, prefix)
-			err = cmp.Or(err, failed)
-			for _, item := range items {
-				m.Records[item.Key] = item.Value
-			}
-		}
-	}
-	return err
 }
 
 func (c *Cutter) addCursors(

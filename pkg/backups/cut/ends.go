@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -104,15 +104,17 @@ func (c *Cutter) leaveOutResent(ctx context.Context, key string, list *ledgerlis
 
 // coordinatorLogs returns the logs of the transaction coordinators as they are now. They are too short to have pages.
 func (c *Cutter) coordinatorLogs(ctx context.Context) (map[string]*ledgerlist.Info, error) {
-	items, err := c.Metadata.List(ctx, metadata.TransactionLogsPrefix)
-	if err != nil {
-		return nil, err
+	m, prefixes := Metadata{}, c.listsOf(keyspace.Decisions)
+	for _, prefix := range prefixes {
+		items, err := c.Metadata.List(ctx, prefix)
+		if err != nil {
+			return nil, err
+		}
+		for _, item := range items {
+			m[item.Key] = item
+		}
 	}
-	m := Metadata{}
-	for _, item := range items {
-		m[item.Key] = item
-	}
-	return c.closedLists(ctx, m, metadata.TransactionLogsPrefix)
+	return c.closedLists(ctx, m, prefixes...)
 }
 
 func endOf(list *ledgerlist.Info) ledger.Position {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"geminga/pkg/kafkalog/groupoffsets"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
@@ -47,9 +47,9 @@ func ReadMetadata(ctx context.Context, meta *metastore.Store) (Metadata, error) 
 	}
 }
 
-// ListPrefixes begin the keys whose values are lists of ledgers.
-func ListPrefixes() []string {
-	return []string{metadata.TopicsPrefix, metadata.PackagesPrefix, metadata.GroupLogsPrefix, metadata.TransactionLogsPrefix}
+// AllLists decodes all lists of ledgers.
+func (m Metadata) AllLists(table *keyspace.Table) (map[string]*ledgerlist.Info, error) {
+	return m.Lists(table.Prefixes((*keyspace.Kind).IsList)...)
 }
 
 // Lists decodes the lists of ledgers below some prefixes, with their pages.
@@ -81,14 +81,12 @@ func hasPrefix(key string, prefixes ...string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
-// isRecord reports whether a key goes into a backup as it is in step 3. Those of a feature that is added later do, unless they
-// are named here.
-func isRecord(key string) bool {
-	ofMachines := key == metadata.ClusterKey || key == metadata.UUIDKey || hasPrefix(key,
-		"/counters/", "/listeners/", "/load/", metadata.BookiesPrefix, metadata.BookieModesPrefix, metadata.GroupsPrefix,
-		metadata.OwnersPrefix, metadata.KafkaNodesPrefix, metadata.LeftoversPrefix, metadata.PeerClientsPrefix,
-		metadata.RosterPrefix, metadata.StoresPrefix, metadata.BackupPrefix, metadata.PackageUploadsPrefix)
-	takenApart := hasPrefix(key, ListPrefixes()...) ||
-		hasPrefix(key, metadata.LedgerPagesPrefix, metadata.CursorsPrefix, groupoffsets.Prefix)
-	return !ofMachines && !takenApart
+// addRecords adds the keys that go into a backup as they are, and that are read in one stage. Those of a newer build count as data.
+func (m Metadata) addRecords(table *keyspace.Table, stage keyspace.Stage, records map[string][]byte) {
+	for key, item := range m {
+		k := table.Of(key)
+		if k == nil && stage == keyspace.Data || k != nil && k.Owner != keyspace.Installation && k.Value == keyspace.Record && k.Stage == stage {
+			records[key] = item.Value
+		}
+	}
 }

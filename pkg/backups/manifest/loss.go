@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"geminga/pkg/storage/ledger"
-	"geminga/pkg/storage/metadata"
 )
 
 // Loss is a ledger that cannot be read whole, because an object of it is damaged or missing and no other copy could replace that.
@@ -44,25 +43,4 @@ func NamesOf(losses []Loss) string {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
 	}
 	return strings.Join(names, ", ")
-}
-
-// NameOf returns what people call the owner of a list of ledgers.
-func NameOf(listKey string) string {
-	if tenant, namespace, domain, topic, ok := metadata.ParseTopicKey(listKey); ok {
-		return fmt.Sprintf("%s://%s/%s/%s", domain, tenant, namespace, topic)
-	}
-	if n, ok := strings.CutPrefix(listKey, metadata.GroupLogsPrefix); ok {
-		return "log " + n + " of Kafka's groups"
-	}
-	if n, ok := strings.CutPrefix(listKey, metadata.TransactionLogsPrefix); ok {
-		return "the log of transaction coordinator " + n
-	}
-	rest, ok := strings.CutPrefix(listKey, metadata.PackagesPrefix)
-	if parts := strings.Split(rest, "/"); ok && len(parts) == 5 {
-		for i := range parts {
-			parts[i], _ = metadata.Unescape(parts[i])
-		}
-		return fmt.Sprintf("%s://%s/%s/%s@%s", parts[2], parts[0], parts[1], parts[3], parts[4])
-	}
-	return listKey
 }

@@ -15,6 +15,7 @@ import (
 
 	"geminga/pkg/backups/archive"
 	"geminga/pkg/backups/objectstore"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/recordcodec"
@@ -71,17 +72,11 @@ type Manifest struct {
 	// Records are all other keys with their values. Cursors have their state in them.
 	Records map[string][]byte `json:"records"`
 	// Committing are the transactions of Kafka's producers that are committed, and whose end may not have reached their groups.
-	Committing []KafkaTransaction `json:"committing,omitempty"`
+	Committing []keyspace.KafkaTransaction `json:"committing,omitempty"`
 	// KafkaNamespace is that of the topics which ACLs name without one. It is empty in version 1.
 	KafkaNamespace string `json:"kafkaNamespace,omitempty"`
 	// Missing are the series that the lists name, and that were not whole in the store when the backup was taken.
 	Missing []archive.Series `json:"missing,omitempty"`
-}
-
-// KafkaTransaction names a transaction as a group knows it.
-type KafkaTransaction struct {
-	ProducerID int64  `json:"producerId"`
-	Serial     uint64 `json:"serial"`
 }
 
 // LedgersOf yields the ledgers of a list that have entries, the compacted one too.

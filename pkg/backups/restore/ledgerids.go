@@ -3,6 +3,7 @@ package restore
 import (
 	"fmt"
 
+	"geminga/pkg/keyspace"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -21,28 +22,31 @@ const (
 
 // planLedgerIDs sets LeastLedger.
 func (p *planner) planLedgerIDs() error {
-	have, restored := p.Cluster.LastLedger(), p.Manifest.LastLedger
-	if p.OwnBackup && restored <= have {
+	if !p.Whole() && len(p.topics) == 0 && !p.hasOwnedKeys {
+		return nil
+	}
+	have, restored := p.in.Cluster.LastLedger(), p.in.Manifest.LastLedger
+	if p.in.OwnBackup && restored <= have {
 		return nil // the cluster has not lost its counter
 	}
 	clock, last := ledger.ID(p.Now.Unix()*idsPerSecond), restored
 	if restored > ledger.MaxPackedID {
 		clock = ledger.ID(p.Now.Unix() * formerIDsPerSecond)
 	}
-	for _, id := range p.LastLedgers {
+	for _, id := range p.in.LastLedgers {
 		if id <= ledger.MaxPackedID || restored > ledger.MaxPackedID { // else another cluster's trouble would spread
 			last = max(last, id)
 		}
 	}
-	p.LeastLedger = max(clock, last+idsAfterMarker)
+	p.plan.LeastLedger = max(clock, last+idsAfterMarker)
 	if restored > ledger.MaxPackedID && have <= ledger.MaxPackedID && p.hasUsersTopics() {
-		return fmt.Errorf("%w: %w. Restore into a cluster without topics instead", ErrBadScope, ledger.ErrLargeIDs)
+		return fmt.Errorf("%w: %w. Restore into a cluster without topics instead", keyspace.ErrBadScope, ledger.ErrLargeIDs)
 	}
 	return nil
 }
 
 func (p *planner) hasUsersTopics() bool {
-	for name := range p.statesOfTopics() {
+	for name := range p.states {
 		if name.Tenant != systemTenant {
 			return true
 		}

@@ -1,29 +1,25 @@
 package restore
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"sort"
-	"strconv"
-	"strings"
 	"time"
 
 	"geminga/pkg/backups/cut"
 	"geminga/pkg/backups/manifest"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/transactions/txnstate"
 )
 
 // Input is all that a plan depends on.
 type Input struct {
 	Request
+	Table    *keyspace.Table
 	Backup   *manifest.Summary
 	Manifest *manifest.Manifest
 	Store    string // the name by which this cluster knows the backup's store
@@ -33,7 +29,7 @@ type Input struct {
 
 	Cluster     cut.Metadata // as it is now
 	ClusterName string
-	// Home is the namespace of the topics that ACLs name without one. The default is access.DefaultHome.
+	// Home is the namespace of the topics that ACLs name without one.
 	Home naming.NamespaceName
 	Now  time.Time
 }
@@ -55,127 +51,110 @@ type Plan struct {
 }
 
 type planner struct {
-	*Input
-	Plan
-	scope      scope
-	keys       []string // of Manifest.Records, sorted
-	txnBytes   int
-	namespaces map[string]bool // the keys of those that topics are restored to
-	inTheWay   []string
-	before     []string // the partitions that have come from this backup already
-	replicated bool
-	states     map[naming.TopicName]state // of the cluster's topics
-	rights     rights
-	largeGaps  map[string]bool // the topics to name in the note about offsets
+	*keyspace.Restore
+	in   *Input
+	plan Plan
+	// steps are those of all features. skip has the Skip of each kind's feature.
+	steps []keyspace.RestoreSteps
+	skip  map[*keyspace.Kind]func(key string) bool
 
-	shareConfigs map[string]string // the keys of the configs of restored share groups, by group
+	topics       []*wholeTopic
+	hasOwnedKeys bool                       // of tenants or namespaces, in the scope
+	states       map[naming.TopicName]state // of the cluster's topics
+	before       []string                   // the partitions that have come from this backup already
+	largeGaps    map[string]bool            // the topics to name in the note about offsets
 }
 
 // New makes the plan. It changes the lists of the manifest.
 func New(in *Input) (*Plan, error) {
-	s, err := in.scope()
+	scope, err := in.scope()
 	if err != nil {
 		return nil, err
 	}
 	if in.WithReplication && in.ClusterName != in.Backup.ClusterName {
-		return nil, fmt.Errorf("%w: the replication of the cluster %q cannot go on under the name %q", ErrBadScope,
+		return nil, fmt.Errorf("%w: the replication of the cluster %q cannot go on under the name %q", keyspace.ErrBadScope,
 			in.Backup.ClusterName, in.ClusterName)
 	}
-	p := &planner{Input: in, scope: s, keys: slices.Sorted(maps.Keys(in.Manifest.Records)), namespaces: map[string]bool{}}
-	p.Topics = map[[16]byte]naming.TopicName{}
-	p.shareConfigs = map[string]string{}
-	p.states, p.rights, p.largeGaps = p.statesOfTopics(), newRights(), map[string]bool{}
-	topics, err := p.topicsInScope()
-	if err != nil {
-		return nil, err
-	}
-	if err := p.beginWhole(); err != nil {
-		return nil, err
-	}
-	if p.scope.whole() || len(topics) > 0 || len(p.packagesInScope()) > 0 {
-		if err := p.planLedgerIDs(); err != nil {
-			return nil, err
-		}
-	}
-	for _, step := range []func([]*wholeTopic) error{
-		p.checkEmpty, p.addTenants, p.addNamespaces, p.addOthers, p.addSubjects, p.addPackages, p.addTopics,
-		p.addLogs, p.checkEarlierGaps, p.addAccess,
+	p := newPlanner(in, scope)
+	for _, step := range []func() error{
+		p.findTopics, p.beginWhole, p.planLedgerIDs, p.checkEmpty, p.firstSteps, p.addRecords, p.addOwnedLists, p.addTopics,
+		p.addClusterLogs, p.checkEarlierGaps, p.lastSteps,
 	} {
-		if err := step(topics); err != nil {
+		if err := step(); err != nil {
 			return nil, err
 		}
 	}
-	if n := len(p.inTheWay); n > 0 {
-		slices.Sort(p.inTheWay)
-		return nil, fmt.Errorf("%w: this cluster has %s", ErrInTheWay, some(slices.Compact(p.inTheWay)))
+	if len(p.InTheWay) > 0 {
+		slices.Sort(p.InTheWay)
+		return nil, fmt.Errorf("%w: this cluster has %s", keyspace.ErrInTheWay, keyspace.Abridge(slices.Compact(p.InTheWay)))
 	}
-	if p.scope.whole() {
-		p.Txns = append(p.Txns, metadata.Txn{}.Then(metadata.Put(wholeDoneKey, []byte(in.Backup.ID))))
+	if p.Whole() {
+		p.Append(metadata.Txn{}.Then(metadata.Put(wholeDoneKey, []byte(in.Backup.ID))))
 	}
 	p.addNotes()
-	return &p.Plan, nil
+	p.plan.Txns, p.plan.Notes = p.Txns, p.Notes
+	return &p.plan, nil
+}
+
+func newPlanner(in *Input, scope keyspace.Scope) *planner {
+	p := &planner{in: in, skip: map[*keyspace.Kind]func(string) bool{}, largeGaps: map[string]bool{}}
+	p.plan.Topics = map[[16]byte]naming.TopicName{}
+	done := in.Cluster[wholeDoneKey]
+	p.Restore = &keyspace.Restore{
+		Scope: scope, Table: in.Table, WithReplication: in.WithReplication, Now: in.Now, Namespaces: map[string]bool{},
+		Source: keyspace.Source{
+			ID: in.Backup.ID, ClusterName: in.Backup.ClusterName, KafkaNamespace: in.Manifest.KafkaNamespace,
+			Records: in.Manifest.Records, Lists: maps.Clone(in.Manifest.Lists),
+		},
+		Target: keyspace.Target{
+			Items: in.Cluster, ClusterName: in.ClusterName, KafkaNamespace: in.Home,
+			IsOrigin:       in.OwnBackup || done.Version != 0 && string(done.Value) == in.Backup.ID,
+			RestoringSince: in.Cluster[wholeBegunKey].Version,
+			HasLog:         func(name naming.TopicName) bool { return p.states[name] != absent },
+		},
+	}
+	p.states = p.statesOfTopics()
+	for _, f := range in.Table.Features() {
+		if f.Restore == nil {
+			continue
+		}
+		steps := f.Restore(p.Restore)
+		p.steps = append(p.steps, steps)
+		for i := range f.Kinds {
+			p.skip[&f.Kinds[i]] = steps.Skip
+		}
+	}
+	return p
+}
+
+func (p *planner) firstSteps() error {
+	return p.run(func(s keyspace.RestoreSteps) func() error { return s.First })
+}
+
+func (p *planner) lastSteps() error {
+	return p.run(func(s keyspace.RestoreSteps) func() error { return s.Last })
+}
+
+func (p *planner) run(choose func(keyspace.RestoreSteps) func() error) error {
+	for _, steps := range p.steps {
+		if step := choose(steps); step != nil {
+			if err := step(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (p *planner) addNotes() {
-	if len(p.before) > 0 {
-		p.Notes = append(p.Notes, "These were restored from this backup before, and were left as they are now: "+some(p.before)+".")
-	}
-	p.noteGrants()
+	p.NoteAbout("These were restored from this backup before, and were left as they are now", p.before)
 	p.noteGaps()
-	if p.replicated {
+	if p.ReplicationOff {
 		p.Notes = append(p.Notes, "Geo-replication was on in the backup, and is off here. What had not been sent is not sent.")
 	}
-	p.noteShareConfigs()
-}
-
-// some names the first few.
-func some(names []string) string {
-	const few = 5
-	if len(names) > few {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
-	}
-	return strings.Join(names, ", ")
-}
-
-// below returns the keys of the backup's records that begin with a prefix.
-func (p *planner) below(prefix string) []string {
-	from, _ := slices.BinarySearch(p.keys, prefix)
-	n := sort.Search(len(p.keys)-from, func(i int) bool { return !strings.HasPrefix(p.keys[from+i], prefix) })
-	return p.keys[from : from+n]
-}
-
-// The limits of a transaction of the plan leave room for one largest value.
-const (
-	maxTxnOps   = 1000
-	maxTxnBytes = 2 << 20
-)
-
-// write adds operations that are committed only while a key is as it is now. They share a transaction if they fit into one. Only
-// the last may change that key.
-func (p *planner) write(guard string, ops ...metadata.Operation) {
-	size := 0
-	for _, op := range ops {
-		size += len(op.Key) + len(op.Value)
-	}
-	condition := metadata.Condition{Key: guard, Version: p.Cluster[guard].Version}
-	for i, op := range ops {
-		n := len(p.Txns)
-		full := n == 0 || len(p.Txns[n-1].Ops) >= maxTxnOps || p.txnBytes >= maxTxnBytes
-		if full || i == 0 && p.txnBytes > 0 && (p.txnBytes+size > maxTxnBytes || len(p.Txns[n-1].Ops)+len(ops) > maxTxnOps) {
-			p.Txns, p.txnBytes = append(p.Txns, metadata.Txn{}), 0
-		}
-		txn := &p.Txns[len(p.Txns)-1]
-		if i == 0 || len(txn.Ops) == 0 {
-			txn.Conditions = append(txn.Conditions, condition)
-		}
-		txn.Ops = append(txn.Ops, op)
-		p.txnBytes += len(op.Key) + len(op.Value)
-	}
-}
-
-func (p *planner) put(key string, value []byte) {
-	if have := p.Cluster[key]; have.Version == 0 || !bytes.Equal(have.Value, value) {
-		p.write(key, metadata.Put(key, value))
+	if !p.Whole() {
+		unknown := slices.DeleteFunc(slices.Clone(p.Below("/")), func(key string) bool { return p.Table.Of(key) != nil })
+		p.NoteAbout("The backup has keys of a newer build. This build cannot tell whose they are, and has not restored them", unknown)
 	}
 }
 
@@ -187,12 +166,12 @@ const (
 
 // beginWhole refuses a second restore of everything, which would undo what has changed since, such as a revoked permission.
 func (p *planner) beginWhole() error {
-	switch done := p.Cluster[wholeDoneKey]; {
-	case !p.scope.whole():
+	switch done := p.Target.Items[wholeDoneKey]; {
+	case !p.Whole():
 	case done.Version != 0:
-		return fmt.Errorf("%w: this cluster has been restored from %s already", ErrInTheWay, done.Value)
+		return fmt.Errorf("%w: this cluster has been restored from %s already", keyspace.ErrInTheWay, done.Value)
 	default:
-		p.put(wholeBegunKey, []byte(p.Backup.ID))
+		p.Put(wholeBegunKey, []byte(p.Source.ID))
 	}
 	return nil
 }
@@ -200,31 +179,30 @@ func (p *planner) beginWhole() error {
 // isRestored reports that the cluster has a list from this backup under a key. One that was restored as a part has another id
 // than the backup's groups know, and so is in the way of a whole restore.
 func (p *planner) isRestored(key string) bool {
-	if p.scope.whole() && string(p.Cluster[wholeBegunKey].Value) != p.Backup.ID {
+	if p.Whole() && string(p.Target.Items[wholeBegunKey].Value) != p.Source.ID {
 		return false
 	}
-	list, err := ledgerlist.Decode(p.Cluster[key].Value)
-	return err == nil && list.Restored != nil && list.Restored.Backup == p.Backup.ID
+	list, err := ledgerlist.Decode(p.Target.Items[key].Value)
+	return err == nil && list.Restored != nil && list.Restored.Backup == p.Source.ID
 }
 
 // checkEmpty refuses to restore a whole cluster into one that has been used.
-func (p *planner) checkEmpty([]*wholeTopic) error {
-	for key := range p.Cluster {
+func (p *planner) checkEmpty() error {
+	if !p.Whole() {
+		return nil
+	}
+	begun := string(p.Target.Items[wholeBegunKey].Value) == p.Source.ID
+	for key := range p.Target.Items {
+		kind := p.Table.Of(key)
+		name, ofTopic := p.Table.TopicOf(key)
 		switch {
-		case !p.scope.whole():
-			return nil
-		case strings.HasPrefix(key, metadata.GroupLogsPrefix) && !p.isRestored(key):
-			p.inTheWay = append(p.inTheWay, "Kafka groups")
-		case strings.HasPrefix(key, metadata.TransactionLogsPrefix) && !p.isRestored(key):
-			p.inTheWay = append(p.inTheWay, "logs of transactions")
-		case strings.HasPrefix(key, metadata.ScalablePrefix) && string(p.Cluster[wholeBegunKey].Value) != p.Backup.ID:
-			name, _ := nameIn(key)
-			p.inTheWay = append(p.inTheWay, name.String())
-		case strings.HasPrefix(key, metadata.TopicsPrefix) && !p.isRestored(key):
-			parts, _ := partsOf(key, metadata.TopicsPrefix, 4)
-			if name, err := topicOf(parts); err == nil && name.Tenant != systemTenant {
-				p.inTheWay = append(p.inTheWay, name.Partitioned().String())
-			}
+		case kind == nil:
+		case kind.IsList() && kind.Owner == keyspace.Cluster && !p.isRestored(key):
+			p.InTheWay = append(p.InTheWay, kind.Name)
+		case ofTopic && key == scalableKey(name) && !begun:
+			p.InTheWay = append(p.InTheWay, name.String())
+		case ofTopic && kind.IsList() && name.Tenant != systemTenant && !p.isRestored(key):
+			p.InTheWay = append(p.InTheWay, name.Partitioned().String())
 		}
 	}
 	return nil
@@ -233,71 +211,23 @@ func (p *planner) checkEmpty([]*wholeTopic) error {
 // systemTenant has the topics of health checks, which a cluster may have before anybody has used it.
 const systemTenant = "pulsar"
 
-// addOthers adds what belongs to the cluster as a whole. A record that the cluster has already stays.
-func (p *planner) addOthers([]*wholeTopic) error {
-	if !p.scope.whole() {
-		return nil
-	}
-	known := []string{
-		metadata.TenantsPrefix, metadata.NamespacesPrefix, metadata.PartitionedPrefix, metadata.CursorsPrefix, metadata.DedupPrefix,
-		metadata.TopicPoliciesPrefix, metadata.SchemasPrefix, metadata.SchemaVersionsPrefix, metadata.SchemaIndexPrefix,
-		metadata.ScalablePrefix, subjects.Prefix, metadata.AccessPrefix,
-	}
-	if !p.WithReplication {
-		known = append(known, metadata.ClustersPrefix)
-	}
-	for _, key := range p.keys {
-		handled := slices.ContainsFunc(known, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
-		if !handled && p.Cluster[key].Version == 0 && !p.isRevokedSetting(key) {
-			p.put(key, p.Manifest.Records[key])
-		}
-	}
-	return nil
-}
-
-// addLogs adds the coordinators last, since they act on topics as soon as they are loaded: first the groups, which take part in
-// transactions.
-func (p *planner) addLogs([]*wholeTopic) error {
-	if !p.scope.whole() {
-		return nil
-	}
-	keys := slices.Sorted(maps.Keys(p.Manifest.Lists))
-	logs := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !strings.HasPrefix(key, metadata.GroupLogsPrefix) })
-	if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, metadata.TransactionLogsPrefix) }) {
-		for index := range txnstate.Coordinators { // one that had no log may have given out serial numbers after the backup
-			logs = append(logs, metadata.TransactionLogsPrefix+strconv.Itoa(index))
-		}
-	}
-	for _, key := range logs {
-		if p.isRestored(key) {
-			continue
-		}
-		ops, err := p.listOps(key, cmp.Or(p.Manifest.Lists[key], &ledgerlist.Info{}))
-		if err != nil {
-			return err
-		}
-		p.write(key, ops...)
-	}
-	return nil
-}
-
 // listOps returns the operations that store a list of the backup under a key, its own put last. The time that has passed since
 // the backup does not count for retention and TTL, or an old backup would be deleted as soon as it is restored.
 func (p *planner) listOps(key string, list *ledgerlist.Info) ([]metadata.Operation, error) {
 	restored := *cmp.Or(list.Restored, &ledgerlist.Restored{})
-	restored.Backup, restored.At, restored.Through = p.Backup.ID, p.Now.UnixMilli(), list.LastID()
+	restored.Backup, restored.At, restored.Through = p.Source.ID, p.Now.UnixMilli(), list.LastID()
 	for i := range list.Ledgers {
-		list.Ledgers[i].Copy.Store = p.Store
+		list.Ledgers[i].Copy.Store = p.in.Store
 	}
 	if c := list.Compacted; c != nil {
-		c.Copy.Store, restored.Through = p.Store, max(restored.Through, c.ID)
+		c.Copy.Store, restored.Through = p.in.Store, max(restored.Through, c.ID)
 	}
 	list.Restored = &restored
 	list.UseStores()
-	list.Postpone(max(0, p.Now.Sub(p.Backup.Time).Milliseconds()))
+	list.Postpone(max(0, p.Now.Sub(p.in.Backup.Time).Milliseconds()))
 	for l := range manifest.LedgersOf(list) {
-		p.Ledgers = append(p.Ledgers, l)
-		p.Bytes += l.Bytes
+		p.plan.Ledgers = append(p.plan.Ledgers, l)
+		p.plan.Bytes += l.Bytes
 	}
 	value, pages, err := list.Store(key, &ledgerlist.Info{})
 	return append(pages, metadata.Put(key, value)), err

@@ -8,12 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/broker/catalog"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/log/cursor"
 	"geminga/pkg/log/ledgerlist"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
-	"geminga/pkg/topics/topic"
 )
 
 // wholeTopic is what a backup has under the name of a topic without a partition's suffix. It may be only policies or a schema.
@@ -26,8 +25,8 @@ func partitionedKey(n naming.TopicName) string {
 	return metadata.PartitionedKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
 }
 
-func policiesKey(n naming.TopicName) string {
-	return metadata.TopicPoliciesKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
+func listKey(n naming.TopicName) string {
+	return metadata.TopicKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
 }
 
 func scalableKey(n naming.TopicName) string {
@@ -39,69 +38,46 @@ func (p *planner) scalableRecord(n naming.TopicName) []byte {
 	if !n.IsPersistent() {
 		return nil
 	}
-	return p.Manifest.Records[scalableKey(n)]
+	return p.Source.Records[scalableKey(n)]
 }
 
-// nameIn returns the topic that a key of a list, of partitions, of segments, of policies or of a schema is about.
-func nameIn(key string) (naming.TopicName, bool) {
-	for _, prefix := range []string{metadata.SchemasPrefix, metadata.ScalablePrefix} {
-		if parts, ok := partsOf(key, prefix, 3); ok {
-			name, err := topicOf(path{parts[0], parts[1], naming.Persistent, parts[2]})
-			return name, err == nil
-		}
-	}
-	for _, prefix := range []string{metadata.TopicsPrefix, metadata.PartitionedPrefix, metadata.TopicPoliciesPrefix} {
-		if parts, ok := partsOf(key, prefix, 4); ok {
-			name, err := topicOf(parts)
-			return name, err == nil
-		}
-	}
-	return naming.TopicName{}, false
-}
-
-func (p *planner) topicsInScope() ([]*wholeTopic, error) {
+// findTopics sets topics and Namespaces, and refuses a scope in which the backup has nothing.
+func (p *planner) findTopics() error {
 	var all []*wholeTopic
 	byName := map[naming.TopicName]*wholeTopic{}
-	for _, key := range slices.Concat(slices.Sorted(maps.Keys(p.Manifest.Lists)), p.keys) {
-		name, ok := nameIn(key)
+	for _, key := range slices.Concat(slices.Sorted(maps.Keys(p.Source.Lists)), p.Below("/")) {
+		name, ok := p.Table.TopicOf(key)
 		if !ok {
 			continue
 		}
 		whole := name.Partitioned()
-		to, inScope := p.scope.renameTopic(whole)
+		to, inScope := p.RenameTopic(whole)
 		if !inScope {
 			continue
 		}
 		if byName[whole] == nil {
 			byName[whole] = &wholeTopic{from: whole, to: to}
 			all = append(all, byName[whole])
-			p.namespaces[metadata.NamespaceKey(whole.Tenant, whole.NamespaceName().Local())] = true
+			p.Namespaces[metadata.NamespaceKey(whole.Tenant, whole.NamespaceName().Local())] = true
 		}
-		if p.Manifest.Lists[key] != nil {
+		if p.Source.Lists[key] != nil {
 			byName[whole].partitions = append(byName[whole].partitions, name)
 		}
 	}
-	for _, from := range p.packagesInScope() {
-		p.namespaces[metadata.NamespaceKey(from[0], from[1])] = true
+	p.topics, p.hasOwnedKeys = all, p.findOwned()
+	if !p.Whole() && !p.hasOwnedKeys && !slices.ContainsFunc(all, p.exists) && !p.ownerExists() {
+		return fmt.Errorf("%w: %s", keyspace.ErrNothing, p.in.Only)
 	}
-	if !p.scope.whole() && !p.hasScope(all) {
-		return nil, fmt.Errorf("%w: %s", ErrNothing, p.Only)
-	}
-	return all, nil
+	return nil
 }
 
-func (p *planner) hasScope(topics []*wholeTopic) bool {
-	stored := len(p.packagesInScope()) > 0 || slices.ContainsFunc(topics, func(t *wholeTopic) bool {
-		return len(t.partitions) > 0 || p.Manifest.Records[partitionedKey(t.from)] != nil || p.scalableRecord(t.from) != nil
-	})
-	switch from := p.scope.from; len(from) {
-	case 1:
-		return stored || tenantExists(p.Manifest.Records[metadata.TenantKey(from[0])]) ||
-			len(p.below(metadata.NamespacePrefix(from[0]))) > 0
-	case 2:
-		return stored || namespaceExists(fieldsOf(p.Manifest.Records[metadata.NamespaceKey(from[0], from[1])]))
-	}
-	return stored
+// exists reports whether the backup has the topic itself, and not only such things as its policies.
+func (p *planner) exists(t *wholeTopic) bool {
+	return len(t.partitions) > 0 || p.Source.Records[partitionedKey(t.from)] != nil || p.scalableRecord(t.from) != nil
+}
+
+func (p *planner) ownerExists() bool {
+	return slices.ContainsFunc(p.steps, func(s keyspace.RestoreSteps) bool { return s.HasScope != nil && s.HasScope() })
 }
 
 // state is how far the cluster has a topic.
@@ -115,8 +91,8 @@ const (
 
 func (p *planner) statesOfTopics() map[naming.TopicName]state {
 	states := map[naming.TopicName]state{}
-	for key := range p.Cluster {
-		if name, ok := nameIn(key); ok && strings.HasPrefix(key, metadata.TopicsPrefix) {
+	for key := range p.Target.Items {
+		if name, ok := p.Table.TopicOf(key); ok && strings.HasPrefix(key, metadata.TopicsPrefix) {
 			found := occupied
 			if p.isRestored(key) {
 				found = restored
@@ -127,30 +103,30 @@ func (p *planner) statesOfTopics() map[naming.TopicName]state {
 	return states
 }
 
-func (p *planner) addTopics(topics []*wholeTopic) error {
+func (p *planner) addTopics() error {
 	var skipped []string
-	for _, t := range topics {
+	for _, t := range p.topics {
 		switch {
 		case !p.isOccupied(t, p.states[t.to]):
 			if err := p.addTopic(t, p.states[t.to]); err != nil {
 				return fmt.Errorf("%s: %w", t.from, err)
 			}
-		case p.SkipExisting:
+		case p.in.SkipExisting:
 			skipped = append(skipped, t.to.String())
-		case !p.scope.whole() || t.to.Tenant != systemTenant:
-			p.inTheWay = append(p.inTheWay, t.to.String())
+		case !p.Whole() || t.to.Tenant != systemTenant:
+			p.InTheWay = append(p.InTheWay, t.to.String())
 		}
 	}
 	if len(skipped) > 0 {
-		p.Notes = append(p.Notes, "These topics exist, and were left as they are: "+some(skipped)+".")
+		p.Notes = append(p.Notes, "These topics exist, and were left as they are: "+keyspace.Abridge(skipped)+".")
 	}
 	return nil
 }
 
 // isOccupied takes a partitioned topic that has no partition stored for the backup's, if that has none either.
 func (p *planner) isOccupied(t *wholeTopic, s state) bool {
-	have := p.Cluster[partitionedKey(t.to)]
-	if scalable := p.Cluster[scalableKey(t.to)]; scalable.Version != 0 && t.to.IsPersistent() && s == absent {
+	have := p.Target.Items[partitionedKey(t.to)]
+	if scalable := p.Target.Items[scalableKey(t.to)]; scalable.Version != 0 && t.to.IsPersistent() && s == absent {
 		return len(t.partitions) > 0 || !bytes.Equal(scalable.Value, p.scalableRecord(t.from))
 	}
 	if s == absent && have.Version != 0 && p.scalableRecord(t.from) != nil {
@@ -159,70 +135,75 @@ func (p *planner) isOccupied(t *wholeTopic, s state) bool {
 	if s != absent || have.Version == 0 {
 		return s == occupied
 	}
-	want := fieldsOf(p.Manifest.Records[partitionedKey(t.from)])
-	return len(t.partitions) > 0 || !bytes.Equal(fieldsOf(have.Value)["partitions"], want["partitions"])
+	want := keyspace.FieldsOf(p.Source.Records[partitionedKey(t.from)])
+	return len(t.partitions) > 0 || !bytes.Equal(keyspace.FieldsOf(have.Value)["partitions"], want["partitions"])
 }
 
-// addTopic writes the schema and the policies before any partition can be opened.
+// addTopic writes what the features keep for a topic before any partition can be opened.
 func (p *planner) addTopic(t *wholeTopic, s state) error {
 	scalable := p.scalableRecord(t.from)
 	if scalable != nil {
 		if err := t.to.CheckScalable(); err != nil {
-			return fmt.Errorf("%w: %w", ErrBadScope, err)
+			return fmt.Errorf("%w: %w", keyspace.ErrBadScope, err)
 		}
-		if p.Cluster[scalableKey(t.to)].Version != 0 { // it is written last, and segments may have been pruned since
+		if p.Target.Items[scalableKey(t.to)].Version != 0 { // it is written last, and segments may have been pruned since
 			p.before = append(p.before, t.to.AsScalable())
 			return nil
 		}
 	}
 	if s == absent {
-		p.noteRestored(t)
-		p.addSchema(t)
-		if record := p.Manifest.Records[policiesKey(t.from)]; record != nil {
-			p.put(policiesKey(t.to), p.adaptRecord(p.limitTopic(fieldsOf(record), t)))
-		} else if p.Cluster[policiesKey(t.to)].Version != 0 {
-			p.write(policiesKey(t.to), metadata.Delete(policiesKey(t.to)))
-		}
+		p.eachStep(func(s keyspace.RestoreSteps) topicStep { return s.Topic }, t)
+		p.addTopicRecords(t)
 	}
-	record := fieldsOf(p.Manifest.Records[partitionedKey(t.from)])
-	id := catalog.TopicInfo{Name: t.from}
+	record := keyspace.FieldsOf(p.Source.Records[partitionedKey(t.from)])
+	var createdAt int64
 	for _, partition := range t.partitions {
-		if to, _ := p.scope.renameTopic(partition); s == restored && !p.isRestored(topic.Key(to)) {
-			p.noteRestored(t) // it may have been denied to somebody since the restore was cut short
+		if to, _ := p.RenameTopic(partition); s == restored && !p.isRestored(listKey(to)) {
+			p.eachStep(func(s keyspace.RestoreSteps) topicStep { return s.ResumedTopic }, t)
 		}
 		if partition.Partition < 0 {
-			id.CreatedAt = p.Manifest.Lists[topic.Key(partition)].CreatedAt
+			createdAt = p.Source.Lists[listKey(partition)].CreatedAt
 		}
 		if err := p.addPartition(partition); err != nil {
 			return err
 		}
 	}
-	if err := p.addUnusedPartitions(t, int(record.number("partitions"))); err != nil {
+	if err := p.addUnusedPartitions(t, int(record.Number("partitions"))); err != nil {
 		return err
 	}
 	if len(record) > 0 {
-		id.CreatedAt = record.number("createdAt")
+		createdAt = record.Number("createdAt")
 		p.addPartitioned(t.to, record)
 	}
 	if scalable != nil { // last, because a segment that the record has is created empty if it is not stored
-		p.put(scalableKey(t.to), scalable)
+		p.Put(scalableKey(t.to), scalable)
 	}
-	p.Topics[id.ID()] = t.to
+	p.plan.Topics[naming.KafkaTopicID(t.from, createdAt)] = t.to
 	return nil
+}
+
+type topicStep = func(from, to naming.TopicName)
+
+func (p *planner) eachStep(choose func(keyspace.RestoreSteps) topicStep, t *wholeTopic) {
+	for _, steps := range p.steps {
+		if step := choose(steps); step != nil {
+			step(t.from, t.to)
+		}
+	}
 }
 
 // addUnusedPartitions stores those that the backup has no list of, since they may have got records afterwards.
 func (p *planner) addUnusedPartitions(t *wholeTopic, partitions int) error {
 	for i := 0; i < partitions && t.from.IsPersistent(); i++ {
-		key := topic.Key(t.to.WithPartition(i))
-		if p.Manifest.Lists[topic.Key(t.from.WithPartition(i))] != nil || p.Cluster[key].Version != 0 {
+		key := listKey(t.to.WithPartition(i))
+		if p.Source.Lists[listKey(t.from.WithPartition(i))] != nil || p.Target.Items[key].Version != 0 {
 			continue
 		}
 		ops, err := p.partitionOps(key, &ledgerlist.Info{CreatedAt: p.Now.UnixMilli()}, t.from != t.to)
 		if err != nil {
 			return err
 		}
-		p.write(key, ops...)
+		p.Write(key, ops...)
 	}
 	return nil
 }
@@ -237,44 +218,45 @@ func (p *planner) partitionOps(key string, list *ledgerlist.Info, renamed bool) 
 
 // addPartitioned gives a topic that comes back alone a new id. The groups of a running cluster may still have offsets under the
 // old one that are ahead of the backup.
-func (p *planner) addPartitioned(to naming.TopicName, record fields) {
+func (p *planner) addPartitioned(to naming.TopicName, record keyspace.Fields) {
 	delete(record, "deletingUntil")
-	if !p.scope.whole() {
-		record.set("createdAt", p.Now.UnixMilli())
+	if !p.Whole() {
+		record.Set("createdAt", p.Now.UnixMilli())
 	}
-	if key := partitionedKey(to); p.Cluster[key].Version == 0 {
-		p.put(key, record.encode())
+	if key := partitionedKey(to); p.Target.Items[key].Version == 0 {
+		p.Put(key, record.Encode())
 	}
 }
 
 func (p *planner) addPartition(from naming.TopicName) error {
-	to, _ := p.scope.renameTopic(from)
-	fromKey, toKey := topic.Key(from), topic.Key(to)
+	to, _ := p.RenameTopic(from)
+	fromKey, toKey := listKey(from), listKey(to)
 	if p.isRestored(toKey) {
 		p.before = append(p.before, to.String())
 		return nil
 	}
 	var ops []metadata.Operation
-	for _, key := range p.below(metadata.CursorPrefix(fromKey)) {
-		item := metadata.Item{Key: key, Value: p.Manifest.Records[key]}
+	for _, key := range p.Below(metadata.CursorPrefix(fromKey)) {
+		item := metadata.Item{Key: key, Value: p.Source.Records[key]}
 		if cursor.IsReplicators(item) && !p.WithReplication {
-			p.replicated = true
+			p.ReplicationOff = true
 			continue
 		}
-		p.addShareConfigs(item)
+		for _, steps := range p.steps {
+			if steps.Cursor != nil {
+				steps.Cursor(item)
+			}
+		}
 		name, _ := metadata.CursorName(key)
-		p.rights.subscriptions[name] = true
 		ops = append(ops, metadata.Put(metadata.CursorKey(toKey, name), item.Value))
 	}
-	if snapshot := p.Manifest.Records[metadata.DedupKey(fromKey)]; snapshot != nil {
-		ops = append(ops, metadata.Put(metadata.DedupKey(toKey), snapshot))
-	}
-	list := p.Manifest.Lists[fromKey]
-	if !p.scope.whole() {
+	ops = append(ops, p.recordsOf(keyspace.Partition, from, to)...)
+	list := p.Source.Lists[fromKey]
+	if !p.Whole() {
 		list.CreatedAt = p.Now.UnixMilli()
 	}
 	listOps, err := p.partitionOps(toKey, list, from != to)
-	p.Partitions = append(p.Partitions, to)
-	p.write(toKey, append(ops, listOps...)...)
+	p.plan.Partitions = append(p.plan.Partitions, to)
+	p.Write(toKey, append(ops, listOps...)...)
 	return err
 }

@@ -88,26 +88,30 @@ func (s *Store) setFormat(ctx context.Context, format int) ([]metadata.Operation
 	return metadata.SetFormat(cluster, format), err
 }
 
-// lowerFormat lets older builds in again, unless denials or scalable topics are left.
+// lowerFormat lets older builds in again, unless denials are left, or other keys that those would misread.
 func (s *Store) lowerFormat(ctx context.Context, denials int) ([]metadata.Operation, error) {
 	if denials > 0 || !s.usable.Load() {
 		return nil, nil
 	}
-	if scalable, err := s.meta.List(ctx, metadata.ScalablePrefix); err != nil || len(scalable) > 0 {
+	format, err := s.state.FormatInUse(ctx, s.meta, metadata.ACLsPrefix)
+	if err != nil || format > metadata.FirstFormat {
 		return nil, err
 	}
-	return s.setFormat(ctx, metadata.FirstFormat)
+	return s.setFormat(ctx, format)
 }
 
-// RaiseFormat adds to the creation of a scalable topic what locks older builds out. It also makes a change start over that was
+// RaiseFormat adds to a transaction what locks older builds out, if its keys need that. It also makes a change start over that was
 // about to let them in.
 func (s *Store) RaiseFormat(ctx context.Context, txn metadata.Txn) (metadata.Txn, error) {
+	format := s.state.FormatOf(txn.Ops)
+	if format == metadata.FirstFormat {
+		return txn, nil
+	}
 	cluster, err := s.meta.Get(ctx, metadata.ClusterKey)
-	raise := metadata.SetFormat(cluster, metadata.FormatWithDenials)
-	return txn.If(metadata.ClusterKey, cluster.Version).Then(raise...).Then(metadata.Add(CounterKey, 1)), err
+	return txn.If(metadata.ClusterKey, cluster.Version).Then(metadata.SetFormat(cluster, format)...).Then(metadata.Add(CounterKey, 1)), err
 }
 
-// LowerFormat is called when a scalable topic has been deleted.
+// LowerFormat is called when a key has been deleted that needed a higher format.
 func (s *Store) LowerFormat(ctx context.Context) error {
 	return s.change(ctx, func() ([]metadata.Operation, error) {
 		var denials int

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/quota"
@@ -61,6 +62,7 @@ type Store struct {
 
 	opts        Options
 	meta        *metastore.Store
+	state       *keyspace.Table
 	log         *slog.Logger
 	decoySecret []byte
 	changing    chan struct{} // has a token during a change, so that those of one broker do not conflict
@@ -80,9 +82,9 @@ type Store struct {
 }
 
 // New returns a store that is empty until Follow has delivered the records.
-func New(o Options, meta *metastore.Store, log *slog.Logger) *Store {
+func New(o Options, meta *metastore.Store, state *keyspace.Table, log *slog.Logger) *Store {
 	o.Home = cmp.Or(o.Home, DefaultHome())
-	s := &Store{opts: o, log: log, meta: meta, decoySecret: []byte(rand.Text()), changing: make(chan struct{}, 1)}
+	s := &Store{opts: o, log: log, meta: meta, state: state, decoySecret: []byte(rand.Text()), changing: make(chan struct{}, 1)}
 	s.quotas = map[string]quota.Entity{}
 	s.mu.acls = acl.NewSet(o.Home)
 	s.mu.aclsByKey = map[string]acl.Binding{}

@@ -8,9 +8,8 @@ import (
 	"sync"
 
 	"geminga/pkg/broker/access"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/schemas/schema"
-	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
 	"geminga/pkg/topics/topic"
 )
@@ -36,7 +35,7 @@ type Catalog struct {
 	meta       *metastore.Store
 	Namespaces *Namespaces
 	policies   *policyWatch
-	registry   *schema.Registry
+	deleter    keyspace.Deleter
 	isLoaded   func(naming.TopicName) bool // on this broker
 	Lists      *TopicLists
 	counts     sync.Map // *topicCount by namespace, for those with a limit
@@ -86,6 +85,9 @@ func (c *Catalog) CheckTopic(ctx context.Context, name naming.TopicName) error {
 
 // AfterDeletion removes the schema and the policies of a deleted topic, before anybody can create it again.
 func (c *Catalog) AfterDeletion(ctx context.Context, name naming.TopicName) error {
+	if err := c.deleter.DeletePartition(ctx, name); err != nil {
+		return err
+	}
 	if !name.IsPersistent() && name.Partition >= 0 {
 		if n, err := c.Partitions(ctx, name.Partitioned()); err != nil || n > 0 {
 			return err // the other partitions need the schema
@@ -106,24 +108,15 @@ func (c *Catalog) deleteSchemaAndPolicies(ctx context.Context, name naming.Topic
 	if stored, err := c.StoredPartitions(ctx, name); err != nil || len(stored) > 0 {
 		return cmp.Or(err, c.revokeGrants(ctx, name))
 	}
-	if err := c.Schemas.Bridge.TopicDeleted(ctx, name); err != nil {
-		return err
-	}
-	if _, err := c.registry.Delete(ctx, schema.IDOf(name), true); err != nil {
-		return err
-	}
-	return c.deletePolicies(ctx, name)
+	return c.deleteOwned(ctx, name)
 }
 
-func (c *Catalog) deletePolicies(ctx context.Context, name naming.TopicName) error {
-	has, err := c.meta.Has(ctx, policiesKey(name))
-	if has {
-		_, err = c.meta.Commit(ctx, metadata.Txn{}.Then(metadata.Delete(policiesKey(name))))
-	}
-	return cmp.Or(err, c.revokeGrantsInNamespace(ctx, name))
+// deleteOwned removes what all features keep for a topic as a whole.
+func (c *Catalog) deleteOwned(ctx context.Context, name naming.TopicName) error {
+	return cmp.Or(c.deleter.DeleteTopic(ctx, name), c.revokeGrantsInNamespace(ctx, name))
 }
 
 // DeleteNonPersistent removes the policies and the schema of a non-persistent topic that an administrator deletes.
 func (c *Catalog) DeleteNonPersistent(ctx context.Context, name naming.TopicName) error {
-	return cmp.Or(c.deletePolicies(ctx, name), c.AfterDeletion(ctx, name))
+	return cmp.Or(c.deleteOwned(ctx, name), c.AfterDeletion(ctx, name))
 }

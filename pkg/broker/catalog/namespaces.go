@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/storage/metadata"
@@ -78,7 +79,7 @@ type Namespaces struct {
 	config   *liveConfig
 	tenants  *Tenants
 	policies *policyWatch
-	schemas  *Schemas
+	deleter  keyspace.Deleter
 }
 
 func (n *Namespaces) namespace(ctx context.Context, ns naming.NamespaceName) (namespaceRecord, error) {

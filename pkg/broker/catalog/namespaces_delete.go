@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
@@ -58,18 +59,8 @@ func (n *Namespaces) deleteMarked(ctx context.Context, ns naming.NamespaceName) 
 	if err := cmp.Or(err, n.checkEmpty(ctx, ns)); err != nil {
 		return err
 	}
-	if deletePackages := n.config.opts.DeletePackages; deletePackages != nil {
-		if err := deletePackages(ctx, ns); err != nil {
-			return err
-		}
-	}
-	if err := n.schemas.Bridge.TopicsDeleted(ctx, ns.String()); err != nil {
-		return err
-	}
-	if err := n.schemas.registry.DeleteNamespace(ctx, ns.Tenant, ns.Local()); err != nil {
-		return err
-	}
-	if err := n.deleteTopicPolicies(ctx, ns, r); err != nil {
+	unchanged := metadata.Condition{Key: namespaceKey(ns), Version: r.version}
+	if err := n.deleter.Delete(ctx, keyspace.Path{ns.Tenant, ns.Local()}, unchanged); err != nil {
 		return err
 	}
 	delete(r.fields, fieldPolicies)

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"geminga/pkg/broker/access"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/schemas/schema"
@@ -43,23 +44,22 @@ type Options struct {
 	CheckOffload func(policy.Offload) error
 	// DeleteScalable deletes a scalable topic by force.
 	DeleteScalable func(context.Context, naming.TopicName) error
-	// DeletePackages deletes those of a namespace. It may be nil.
-	DeletePackages func(context.Context, naming.NamespaceName) error
 }
 
 // New builds each part from those before it.
-func New(o Options, meta *metastore.Store, life *metastore.Lifecycle) *Catalog {
+func New(o Options, meta *metastore.Store, state *keyspace.Table, life *metastore.Lifecycle) *Catalog {
 	config, registry := newLiveConfig(&o), schema.NewRegistry(meta.Async)
 	registry.Observe(o.SchemaObserver)
 	policies := newPolicyWatch(meta, config)
-	c := &Catalog{life: life.Context, meta: meta, config: config, policies: policies, registry: registry, isLoaded: o.IsLoaded}
-	c.Access = access.New(o.Access, meta, o.Logger)
+	c := &Catalog{life: life.Context, meta: meta, config: config, policies: policies, isLoaded: o.IsLoaded}
+	c.deleter = keyspace.Deleter{Table: state, Metadata: meta}
+	c.Access = access.New(o.Access, meta, state, o.Logger)
 	c.Authorizer = &Authorizer{meta, config, policies, c.Access, c.CheckTopic}
 	c.Clusters = &Clusters{meta, o.ClusterName, o.OwnCluster, policies}
 	c.Schemas = &Schemas{registry: registry, policies: policies, catalog: c}
 	c.Schemas.Bridge = schemabridge.New(o.Schemas.Registry, meta, registry, c.Schemas.SchemaStrategy)
-	c.Tenants = &Tenants{meta, config, c.Clusters, policies, c.Schemas, c.Access}
-	c.Namespaces = &Namespaces{meta, config, c.Tenants, policies, c.Schemas}
+	c.Tenants = &Tenants{meta, config, c.Clusters, policies, c.deleter}
+	c.Namespaces = &Namespaces{meta, config, c.Tenants, policies, c.deleter}
 	c.Schemas.namespaces = c.Namespaces
 	c.Lists = &TopicLists{meta, &o, c.Namespaces}
 	c.Policies = &Policies{meta, config, policies, c.Namespaces, c}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/broker/access"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
@@ -81,8 +81,7 @@ type Tenants struct {
 	config   *liveConfig
 	clusters *Clusters
 	policies *policyWatch
-	schemas  *Schemas
-	access   *access.Store
+	deleter  keyspace.Deleter
 }
 
 // ListTenants returns all tenants, sorted.
@@ -165,10 +164,7 @@ func (tn *Tenants) DeleteTenant(ctx context.Context, name string) error {
 	if namespaces, err := tn.ListNamespaces(ctx, name); err != nil || len(namespaces) > 0 {
 		return cmp.Or(err, ErrTenantNotEmpty)
 	}
-	if err := tn.deleteSchemas(ctx, name); err != nil {
-		return err
-	}
-	if err := tn.access.DeleteTenant(ctx, name); err != nil {
+	if err := tn.deleter.Delete(ctx, keyspace.Path{name}); err != nil {
 		return err
 	}
 	out, err := tn.meta.Commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.TenantKey(name), []byte(deletedTenant))))
@@ -176,20 +172,6 @@ func (tn *Tenants) DeleteTenant(ctx context.Context, name string) error {
 		tn.policies.awaitChange(ctx, metadata.TenantKey(name), out.Versions[0]-1)
 	}
 	return err
-}
-
-// deleteSchemas removes those that were uploaded for namespaces which nobody has created.
-func (tn *Tenants) deleteSchemas(ctx context.Context, tenant string) error {
-	prefix := metadata.SchemasPrefix + metadata.Escape(tenant) + "/"
-	heads, err := tn.meta.List(ctx, prefix)
-	namespaces := map[string]bool{}
-	for _, head := range heads {
-		namespaces[nameBelow(prefix, head)] = true
-	}
-	for namespace := range namespaces {
-		err = cmp.Or(err, tn.schemas.registry.DeleteNamespace(ctx, tenant, namespace))
-	}
-	return cmp.Or(err, tn.schemas.Bridge.TopicsDeleted(ctx, tenant))
 }
 
 // ListNamespaces returns the namespaces of a tenant, sorted.

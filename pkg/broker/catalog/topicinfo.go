@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,23 +25,8 @@ type TopicInfo struct {
 	CreatedAt int64
 }
 
-// ID is Kafka's id of the topic. It differs from that of every other topic, also from an earlier one of the same name. It begins
-// with its namespace's mark, so that it can be found without an index. Groups store it with their offsets, so its recipe can
-// never change.
-func (t TopicInfo) ID() [16]byte {
-	sum, mark := sha256.Sum256(fmt.Append(nil, t.Name, " ", t.CreatedAt)), MarkOf(t.Name.NamespaceName())
-	copy(sum[:], mark[:])
-	return [16]byte(sum[:16])
-}
-
-// NamespaceMark begins the ids of all topics in a namespace. Several namespaces may have the same.
-type NamespaceMark [4]byte
-
-// MarkOf returns the mark of a namespace.
-func MarkOf(ns naming.NamespaceName) NamespaceMark {
-	sum := sha256.Sum256([]byte(ns.String()))
-	return NamespaceMark(sum[:])
-}
+// ID is Kafka's id of the topic.
+func (t TopicInfo) ID() [16]byte { return naming.KafkaTopicID(t.Name, t.CreatedAt) }
 
 // createdAt reads the field that the record of a partitioned topic and a list of ledgers both have.
 func createdAt(value []byte) int64 {

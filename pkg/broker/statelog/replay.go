@@ -3,6 +3,7 @@ package statelog
 import (
 	"fmt"
 
+	"geminga/pkg/keyspace"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -43,3 +44,12 @@ func (r *Replay) Add(e ledger.Entry) bool {
 
 // Err returns why the entries so far make no valid state, or nil.
 func (r *Replay) Err() error { return r.bad }
+
+// ReplayAll passes all batches of a log to apply.
+func ReplayAll(entries keyspace.Entries, apply func(records []byte, isSnapshot bool) error) error {
+	r := Replay{Apply: apply}
+	if err := entries(r.Add); err != nil {
+		return err
+	}
+	return r.Err()
+}

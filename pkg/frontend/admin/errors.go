@@ -12,7 +12,6 @@ import (
 	"geminga/pkg/backups/backup"
 	"geminga/pkg/backups/manifest"
 	"geminga/pkg/backups/offload"
-	"geminga/pkg/backups/restore"
 	"geminga/pkg/backups/tiering"
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/access"
@@ -27,6 +26,7 @@ import (
 	"geminga/pkg/frontend/admin/browse"
 	"geminga/pkg/frontend/admin/functions"
 	"geminga/pkg/frontend/admin/inventory"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
@@ -159,9 +159,9 @@ var statusTable = []struct {
 	{backup.ErrBadRequest, http.StatusBadRequest},
 	{backup.ErrNoJob, http.StatusNotFound},
 	{manifest.ErrNoBackup, http.StatusNotFound},
-	{restore.ErrBadScope, http.StatusBadRequest},
-	{restore.ErrNothing, http.StatusNotFound},
-	{restore.ErrInTheWay, http.StatusConflict},
+	{keyspace.ErrBadScope, http.StatusBadRequest},
+	{keyspace.ErrNothing, http.StatusNotFound},
+	{keyspace.ErrInTheWay, http.StatusConflict},
 	{errNoWebURL, http.StatusServiceUnavailable},
 	{context.DeadlineExceeded, http.StatusServiceUnavailable},
 	{context.Canceled, http.StatusServiceUnavailable},

@@ -46,7 +46,7 @@ func (f *Frontend) startGroups() {
 		core.Transactions.ServeGroups(f.endInGroup)
 	}
 	if core.Backups != nil {
-		core.Backups.ReadGroupsWith(coordinator.OffsetsInBackup)
+		core.Backups.ReadGroupsWith(coordinator.BackupReader())
 	}
 	context.AfterFunc(core.Lifecycle.Context, f.groups.Close)
 	go f.keepGroupsLoaded(core.Lifecycle.Context)

@@ -58,11 +58,11 @@ func (k *knownIDs) nameOf(id [16]byte) (naming.TopicName, bool) {
 
 // learnIDs lists the namespaces that unknown ids point to, each once. A request calls it before it describes its topics.
 func (f *Frontend) learnIDs(ctx context.Context, n int, ref func(i int) topicRef) error {
-	marks := map[catalog.NamespaceMark]bool{}
+	marks := map[naming.NamespaceMark]bool{}
 	for i := range n {
 		if r := ref(i); r.byID {
 			if _, known := f.ids.nameOf(r.id); !known {
-				marks[catalog.NamespaceMark(r.id[:])] = true
+				marks[naming.NamespaceMark(r.id[:])] = true
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func (f *Frontend) learnIDs(ctx context.Context, n int, ref func(i int) topicRef
 		namespaces = append(namespaces, own)
 	}
 	for _, ns := range namespaces {
-		if !marks[catalog.MarkOf(ns)] {
+		if !marks[naming.MarkOf(ns)] {
 			continue
 		}
 		topics, err := f.core.Catalog.DescribeAll(ctx, ns)

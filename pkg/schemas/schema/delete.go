@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"geminga/pkg/storage/metadata"
@@ -77,22 +76,6 @@ func (r *Registry) sweep(ctx context.Context, series string) error {
 			txn.Ops = append(txn.Ops, metadata.Delete(item.Key), metadata.Delete(metadata.SchemaVersionKey(series, version)))
 		}
 		if err := r.commit(ctx, txn); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// DeleteNamespace deletes all schemas of a namespace with force, those that were uploaded for no topic too.
-func (r *Registry) DeleteNamespace(ctx context.Context, tenant, namespace string) error {
-	prefix := metadata.SchemaPrefix(tenant, namespace)
-	heads, err := await(ctx, r.store.List, prefix)
-	if err != nil {
-		return err
-	}
-	for _, item := range heads {
-		topic, _ := metadata.Unescape(strings.TrimPrefix(item.Key, prefix))
-		if _, err := r.Delete(ctx, ID{tenant, namespace, topic}, true); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/storage/metadata"
@@ -102,7 +103,7 @@ func TestDeleteNamespaceLeavesOthers(t *testing.T) {
 	wantVersion(t, r, user(), 0)
 	_, err := r.Register(t.Context(), ID{"public", "def", "a/ b"}, user(), policy.SchemaFull)
 	must(t, err)
-	must(t, r.DeleteNamespace(t.Context(), "public", "def"))
+	must(t, r.State().Delete(t.Context(), keyspace.Path{"public", "def"}))
 	wantKeys(t, store, 3)
 }
 

@@ -60,22 +60,6 @@ func wholeTopic(id schema.ID) naming.TopicName {
 	return naming.TopicName{Domain: naming.Persistent, Tenant: id.Tenant, Namespace: id.Namespace, Local: id.Topic, Partition: -1}
 }
 
-// TopicDeleted hides the subject that was made for the topic's schema.
-func (b *Bridge) TopicDeleted(ctx context.Context, topic naming.TopicName) error {
-	if !b.Active() {
-		return nil
-	}
-	return b.Subjects.HideTopic(ctx, wholeTopic(schema.IDOf(topic)))
-}
-
-// TopicsDeleted removes the subjects of a tenant or a namespace.
-func (b *Bridge) TopicsDeleted(ctx context.Context, tenantOrNamespace string) error {
-	if !b.Active() {
-		return nil
-	}
-	return b.Subjects.DeleteTopics(ctx, tenantOrNamespace)
-}
-
 // ErrUnregistered refuses a batch. It is final only after Subjects.Fresh.
 var ErrUnregistered = fmt.Errorf("%w: schema validation is enforced, and a value names no version of the topic's subject",
 	kafkabatch.ErrInvalid)

@@ -7,50 +7,10 @@ import (
 	"geminga/pkg/storage/ledger"
 )
 
-// The layout of the keys. Values are JSON unless noted.
+// The keys that more than one package needs. The table of package keyspace has the layout of all keys: each feature declares its
+// own in a file named state.go. Values are JSON unless their package says otherwise.
 //
-//	/cluster                                          ClusterInfo
-//	/uuid                                             text: the cluster's UUID, written once
-//	/clusters/<name>                                  what administrators have stored about a cluster
-//	/counters/ledger                                  decimal text: the ledger ids given out
-//	/counters/lonepartitions                          decimal text: topics created as t-partition-i where there was no t
-//	/counters/kafkanodes                              decimal text: the node ids given out
-//	/bookies/<bookie>                                 BookieInfo
-//	/bookiemodes/<bookie>                             BookieMode
-//	/groups/<group>                                   GroupInfo
-//	/owners/<tenant>/<namespace>/<bundle>             OwnerInfo, or "retired" after a split
-//	/tenants/<tenant>
-//	/namespaces/<tenant>/<namespace>
-//	/partitioned/<tenant>/<namespace>/<domain>/<topic>
-//	/scalable/<tenant>/<namespace>/<topic>            layout.Record: the segments and subscriptions of a scalable topic
-//	/topics/<tenant>/<namespace>/<domain>/<topic>     managedledger's info: the list of ledgers
-//	/ledgerpages/<tenant>/<namespace>/<domain>/<topic>/<ledger>   gzip: older ledgers of that list
-//	/cursors/<tenant>/<namespace>/<domain>/<topic>/<subscription>
-//	/dedup/<tenant>/<namespace>/<domain>/<topic>
-//	/topicpolicies/<tenant>/<namespace>/<domain>/<topic>
-//	/schemas/<tenant>/<namespace>/<topic>             which versions of the topic's schema are live, and their series
-//	/schemaversions/<series>/<version>                binary: one version of a schema
-//	/schemaindex/<series>/<fingerprint>               decimal text: the version that has this fingerprint
-//	/registry/…                                       the schemas of Kafka's clients; see package subjects
-//	/kafka/nodes/<broker>                             its node id and the addresses of its Kafka listeners
-//	/access/…                                         ACLs, users and quotas; see package access
-//	/packages/<tenant>/<namespace>/<type>/<name>/<version>   a list of one ledger, which has the code of a function
-//	/packageuploads/<ledger>                          the ledger of a package that is not complete yet
-//	/leftovers/<ledger>                               ledgers of a deleted topic that are still to be deleted
-//	/listeners/<service URL>                          a broker's advertisedListeners: their service URLs by name
-//	/load/brokers/<broker>                            its load as a whole; all brokers watch these
-//	/load/bundles/<broker>                            the same with its notable bundles; the leader reads these
-//	/load/plan                                        the moves and splits that the leader has ordered last
-//	/roster/<broker>                                  that it belongs to the cluster, and whether it has left in order
-//	/settings/<name>                                  SettingInfo: overrides the brokers' files
-//	/stores/<name>                                    text: names the object by which brokers recognize an object store
-//	/backup/…                                         the lease, the jobs and the status of backups
-//	/kafka/grouplogs/<partition>                      managedledger's info for a log of Kafka's groups
-//	/transactions/logs/<coordinator>                  managedledger's info for the log of a transaction coordinator
-//	/kafka/groupconfigs/<group>                       the configs of a share group
-//	/kafka/groupoffsets/<partition>/<topic>           a recent copy of that log's offsets in a topic, for stats
-//
-// Each <part> is escaped (Escape), so it holds no slash and is not empty: the parts of a key can be told apart, no two
+// Each part of a key is escaped (Escape), so it holds no slash and is not empty: the parts of a key can be told apart, no two
 // lists of names give one key, and no name escapes its prefix. A prefix ends with a slash, so that the topic
 // "ab" is not below the prefix of the topic "a".
 const (

@@ -5,16 +5,20 @@ import (
 	"time"
 
 	"geminga/pkg/backups/backup"
-	"geminga/pkg/backups/manifest"
+	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/keyspace"
+	"geminga/pkg/storage/metadata"
 )
 
-// OffsetsInBackup is a backup.GroupReader.
-func OffsetsInBackup(
-	replay func(apply func(records []byte, isSnapshot bool) error) error, committing []manifest.KafkaTransaction,
-) (all []backup.GroupOffset, _ error) {
+// BackupReader returns what reads the offsets of groups in a backup.
+func BackupReader() backup.GroupReader {
+	return backup.GroupReader{Prefix: metadata.GroupLogsPrefix, Offsets: offsetsInBackup}
+}
+
+func offsetsInBackup(log keyspace.Entries, committing []keyspace.KafkaTransaction) (all []backup.GroupOffset, _ error) {
 	groups := group.New(group.Options{}, rand.Text)
-	err := replay(func(records []byte, isSnapshot bool) error {
+	err := statelog.ReplayAll(log, func(records []byte, isSnapshot bool) error {
 		if isSnapshot {
 			groups = group.New(group.Options{}, rand.Text)
 		}

@@ -1,4 +1,4 @@
-package restore
+package catalogrestore
 
 import (
 	"encoding/json"
@@ -8,35 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/metadata"
 )
-
-// rights is what the steps of a plan have found out about permissions.
-type rights struct {
-	// restored has the new name of each tenant, namespace and topic that gets its denials.
-	restored      map[region]region
-	given         map[string]bool   // the roles that get a grant, or become admins
-	subscriptions map[string]bool   // the names of the restored ones
-	rules         map[string]grants // of the namespaces that the plan writes, by key
-
-	withheld  map[string]bool // what the backup allows and the restore does not, for people
-	strangers map[string]bool // the roles that the destination lets in, and the backup did not
-	compared  map[string]bool // the keys of the namespaces in which those have been looked for
-
-	// These are about the cluster, and are filled when they are first needed.
-	implicitTenants map[string]bool // those with a namespace
-	usedNamespaces  map[string]bool // the keys of those with a topic
-}
-
-func newRights() rights {
-	return rights{
-		restored: map[region]region{}, given: map[string]bool{}, subscriptions: map[string]bool{}, rules: map[string]grants{},
-		withheld: map[string]bool{}, strangers: map[string]bool{}, compared: map[string]bool{},
-	}
-}
 
 // grants are the permissions in the record of a namespace or of a topic's policies.
 type grants struct {
@@ -46,7 +23,7 @@ type grants struct {
 
 const prefixMode = "Prefix"
 
-func grantsIn(record fields) (g grants) {
+func grantsIn(record keyspace.Fields) (g grants) {
 	_ = json.Unmarshal(record["policies"], &g) // there may be none
 	return g
 }
@@ -56,67 +33,59 @@ func (g *grants) empty() bool {
 }
 
 // storeIn leaves a record as it is if it has these grants.
-func (g *grants) storeIn(record fields) {
+func (g *grants) storeIn(record keyspace.Fields) {
 	if reflect.DeepEqual(*g, grantsIn(record)) {
 		return
 	}
-	policies := fieldsOf(record["policies"])
-	policies.set("auth_policies", g.Permissions)
+	policies := keyspace.FieldsOf(record["policies"])
+	policies.Set("auth_policies", g.Permissions)
 	if g.Mode != "" {
-		policies.set("subscription_auth_mode", g.Mode)
+		policies.Set("subscription_auth_mode", g.Mode)
 	}
-	record.set("policies", policies)
+	record.Set("policies", policies)
 }
 
-func adminsIn(record fields) (roles []string) {
+func adminsIn(record keyspace.Fields) (roles []string) {
 	_ = json.Unmarshal(record["adminRoles"], &roles) // there may be none
 	return roles
-}
-
-// isSource reports that this cluster has taken the backup, or has been restored from it as a whole. What the backup has and this
-// cluster lacks has then been deleted.
-func (p *planner) isSource() bool {
-	restored := p.Cluster[wholeDoneKey]
-	return p.OwnBackup || restored.Version != 0 && string(restored.Value) == p.Backup.ID
 }
 
 // limits reports whether the permissions in the cluster's record of a key limit those of the backup. They do not if a new
 // cluster has a record without any, as a setup script or a client leaves it, and is restored as a whole.
 func (p *planner) limits(key string, hasPermissions bool) bool {
-	begun := p.Cluster[wholeBegunKey]
-	writtenSince := begun.Version != 0 && p.Cluster[key].Version >= begun.Version
-	return !p.scope.whole() || p.isSource() || hasPermissions || writtenSince
+	writtenSince := p.Target.RestoringSince != 0 && p.Target.Items[key].Version >= p.Target.RestoringSince
+	return !p.Whole() || p.Target.IsOrigin || hasPermissions || writtenSince
 }
 
-func (p *planner) withhold(what string) { p.rights.withheld[what] = true }
+func (p *planner) withhold(what string) { p.withheld[what] = true }
 
 // hasTenant is also true of a tenant that has no record, and has come with a namespace.
 func (p *planner) hasTenant(tenant string) bool {
-	if tenantExists(p.Cluster[metadata.TenantKey(tenant)].Value) {
+	if tenantExists(p.Target.Items[metadata.TenantKey(tenant)].Value) {
 		return true
 	}
-	if p.rights.implicitTenants == nil {
-		p.rights.implicitTenants = map[string]bool{}
-		for key, item := range p.Cluster {
-			if parts, ok := partsOf(key, metadata.NamespacesPrefix, 2); ok && namespaceExists(fieldsOf(item.Value)) {
-				p.rights.implicitTenants[parts[0]] = true
+	if p.implicitTenants == nil {
+		p.implicitTenants = map[string]bool{}
+		for key, item := range p.Target.Items {
+			if parts, ok := keyspace.PathIn(key, metadata.NamespacesPrefix, 2); ok && namespaceExists(keyspace.FieldsOf(item.Value)) {
+				p.implicitTenants[parts[0]] = true
 			}
 		}
 	}
-	return p.rights.implicitTenants[tenant]
+	return p.implicitTenants[tenant]
 }
 
 // takesOverBuiltIn reports that something would be restored as a tenant or a namespace that every cluster has without a record.
 // Its admins and grants must not become those of what everybody uses.
-func (p *planner) takesOverBuiltIn(from, to path, toKey string) bool {
+func (p *planner) takesOverBuiltIn(from, to keyspace.Path, toKey string) bool {
 	builtIn := slices.Contains([]string{"public", systemTenant, "public/default"}, strings.Join(to, "/"))
-	return builtIn && !slices.Equal(from, to) && p.Cluster[toKey].Version == 0
+	return builtIn && !slices.Equal(from, to) && p.Target.Items[toKey].Version == 0
 }
 
 // limitAdmins takes the admins out of a tenant's record that the tenant has lost since the backup.
-func (p *planner) limitAdmins(record fields, from, to path) {
+func (p *planner) limitAdmins(record keyspace.Fields, from, to keyspace.Path) {
 	key, admins := metadata.TenantKey(from[0]), adminsIn(record)
-	present := adminsIn(fieldsOf(p.Cluster[key].Value))
+	present := adminsIn(keyspace.FieldsOf(p.Target.Items[key].Value))
 	limited := p.hasTenant(from[0]) && p.limits(key, len(present) > 0)
 	builtIn := p.takesOverBuiltIn(from, to, metadata.TenantKey(to[0]))
 	kept := []string{}
@@ -125,31 +94,31 @@ func (p *planner) limitAdmins(record fields, from, to path) {
 			p.withhold(fmt.Sprintf("%q as an admin of %s", role, to[0]))
 			continue
 		}
-		kept, p.rights.given[role] = append(kept, role), true
+		kept, p.given[role] = append(kept, role), true
 	}
 	if len(kept) < len(admins) {
-		record.set("adminRoles", kept)
+		record.Set("adminRoles", kept)
 	}
 	if !builtIn {
-		p.rights.restored[regionAt(from)] = regionAt(to)
+		p.restored[regionAt(from)] = regionAt(to)
 	}
 }
 
 // limitNamespace is limitAdmins for the grants of a namespace. It also adds the limits on subscriptions that it has got since.
-func (p *planner) limitNamespace(record fields, from, to path) {
+func (p *planner) limitNamespace(record keyspace.Fields, from, to keyspace.Path) {
 	key, toKey, name := metadata.NamespaceKey(from[0], from[1]), metadata.NamespaceKey(to[0], to[1]), strings.Join(to, "/")
-	g, have := grantsIn(record), fieldsOf(p.Cluster[key].Value)
+	g, have := grantsIn(record), keyspace.FieldsOf(p.Target.Items[key].Value)
 	if present := grantsIn(have); namespaceExists(have) && p.limits(key, !present.empty()) {
 		p.limitGrants(&g, present, name)
 	}
 	if p.takesOverBuiltIn(from, to, toKey) {
 		p.limitGrants(&g, grants{}, name)
 	} else {
-		p.rights.restored[regionAt(from)] = regionAt(to)
+		p.restored[regionAt(from)] = regionAt(to)
 	}
 	g.storeIn(record)
 	p.noteGiven(g)
-	p.rights.rules[toKey] = g
+	p.rules[toKey] = g
 }
 
 func (p *planner) limitGrants(g *grants, present grants, of string) {
@@ -194,39 +163,40 @@ func (p *planner) keepActions(roles policy.Map[[]string], role, of string, keep 
 func (p *planner) noteGiven(g grants) {
 	for _, roles := range append(slices.Collect(maps.Values(g.Topics)), g.Roles) {
 		for role := range roles {
-			p.rights.given[role] = true
+			p.given[role] = true
 		}
 	}
 }
 
 // hasTopic reports that a topic's permissions in the cluster are its present ones, and not what its deletion has left.
 func (p *planner) hasTopic(n naming.TopicName) bool {
-	if !n.IsPersistent() && p.Cluster[policiesKey(n)].Version != 0 {
+	if !n.IsPersistent() && p.Target.Items[policiesKey(n)].Version != 0 {
 		return true
 	}
-	scalable := n.IsPersistent() && p.Cluster[scalableKey(n)].Version != 0
-	return scalable || p.states[n] != absent || p.Cluster[partitionedKey(n)].Version != 0
+	namespace := n.NamespaceName().Local()
+	scalable := n.IsPersistent() && p.Target.Items[metadata.ScalableKey(n.Tenant, namespace, n.Local)].Version != 0
+	return scalable || p.Target.HasLog(n) || p.Target.Items[metadata.PartitionedKey(n.Tenant, namespace, n.Domain, n.Local)].Version != 0
 }
 
 // limitTopic is limitAdmins for the policies of a topic. It also takes consume from a role that could use more subscriptions in
 // the destination's namespace than in the source's.
-func (p *planner) limitTopic(record fields, t *wholeTopic) fields {
+func (p *planner) limitTopic(record keyspace.Fields, t topicNames) keyspace.Fields {
 	g := grantsIn(record)
 	for _, name := range []naming.TopicName{t.from, t.to} {
 		key := policiesKey(name)
-		if present := grantsIn(fieldsOf(p.Cluster[key].Value)); p.hasTopic(name) && p.limits(key, !present.empty()) {
+		if present := grantsIn(keyspace.FieldsOf(p.Target.Items[key].Value)); p.hasTopic(name) && p.limits(key, !present.empty()) {
 			p.limitRoles(g.Roles, present.Roles, t.to.String())
 		}
 	}
-	if len(g.Roles) > 0 && !p.scope.whole() {
+	if len(g.Roles) > 0 && !p.Whole() {
 		fromKey, toKey := namespaceKey(t.from), namespaceKey(t.to)
-		then, now := grantsIn(fieldsOf(p.Manifest.Records[fromKey])), grantsIn(fieldsOf(p.Cluster[fromKey].Value))
-		there, written := p.rights.rules[toKey]
+		then, now := grantsIn(keyspace.FieldsOf(p.Source.Records[fromKey])), grantsIn(keyspace.FieldsOf(p.Target.Items[fromKey].Value))
+		target, written := p.rules[toKey]
 		if !written {
-			there = grantsIn(fieldsOf(p.Cluster[toKey].Value))
+			target = grantsIn(keyspace.FieldsOf(p.Target.Items[toKey].Value))
 		}
 		for role := range g.Roles {
-			if there.opensMore(then, role) || there.opensMore(now, role) {
+			if target.opensMore(then, role) || target.opensMore(now, role) {
 				p.keepActions(g.Roles, role, t.to.String(), func(action string) bool { return action != string(authz.Consume) })
 			}
 		}
@@ -240,8 +210,8 @@ func (p *planner) limitTopic(record fields, t *wholeTopic) fields {
 func (g *grants) opensMore(other grants, role string) bool {
 	for name, allowed := range other.Subscriptions {
 		own := g.Subscriptions[name]
-		stranger := func(r string) bool { return !slices.Contains(allowed, r) && (r == role || strings.Contains(role, "*")) }
-		if len(allowed) > 0 && (len(own) == 0 && stranger(role) || slices.ContainsFunc(own, stranger)) {
+		isNew := func(r string) bool { return !slices.Contains(allowed, r) && (r == role || strings.Contains(role, "*")) }
+		if len(allowed) > 0 && (len(own) == 0 && isNew(role) || slices.ContainsFunc(own, isNew)) {
 			return true
 		}
 	}
@@ -254,37 +224,37 @@ func namespaceKey(n naming.TopicName) string {
 
 // noteRestored gives a topic its denials. If it is restored with its namespace, and that has no topics, the namespace gets all
 // of its own too, as when a script has created it again.
-func (p *planner) noteRestored(t *wholeTopic) {
-	from, to := pathOf(t.from), pathOf(t.to)
-	p.rights.restored[regionAt(from)] = regionAt(to)
-	if p.rights.usedNamespaces == nil {
-		p.rights.usedNamespaces = map[string]bool{}
-		for key := range p.Cluster {
-			if name, ok := nameIn(key); ok {
-				p.rights.usedNamespaces[namespaceKey(name)] = true
+func (p *planner) noteRestored(t topicNames) {
+	from, to := keyspace.PathOf(t.from), keyspace.PathOf(t.to)
+	p.restored[regionAt(from)] = regionAt(to)
+	if p.usedNamespaces == nil {
+		p.usedNamespaces = map[string]bool{}
+		for key := range p.Target.Items {
+			if name, ok := p.Table.TopicOf(key); ok {
+				p.usedNamespaces[namespaceKey(name)] = true
 			}
 		}
 	}
-	if len(p.scope.from) <= 2 && !p.rights.usedNamespaces[namespaceKey(t.to)] {
-		p.rights.restored[regionAt(from[:2])] = regionAt(to[:2])
+	if len(p.From) <= 2 && !p.usedNamespaces[namespaceKey(t.to)] {
+		p.restored[regionAt(from[:2])] = regionAt(to[:2])
 	}
-	if key := namespaceKey(t.to); !p.rights.compared[key] && !p.scope.whole() && (key != namespaceKey(t.from) || !p.isSource()) {
-		p.rights.compared[key] = true
-		p.noteStrangers(rolesIn(t.to, func(key string) []byte { return p.Cluster[key].Value }),
-			rolesIn(t.from, func(key string) []byte { return p.Manifest.Records[key] }))
+	if key := namespaceKey(t.to); !p.compared[key] && !p.Whole() && (key != namespaceKey(t.from) || !p.Target.IsOrigin) {
+		p.compared[key] = true
+		p.noteNewRoles(rolesIn(t.to, func(key string) []byte { return p.Target.Items[key].Value }),
+			rolesIn(t.from, func(key string) []byte { return p.Source.Records[key] }))
 	}
 }
 
 // rolesIn returns those that may use all topics of a topic's namespace.
 func rolesIn(n naming.TopicName, record func(key string) []byte) []string {
-	tenant, namespace := fieldsOf(record(metadata.TenantKey(n.Tenant))), fieldsOf(record(namespaceKey(n)))
+	tenant, namespace := keyspace.FieldsOf(record(metadata.TenantKey(n.Tenant))), keyspace.FieldsOf(record(namespaceKey(n)))
 	return slices.AppendSeq(adminsIn(tenant), maps.Keys(grantsIn(namespace).Roles))
 }
 
-func (p *planner) noteStrangers(now, before []string) {
+func (p *planner) noteNewRoles(now, before []string) {
 	for _, role := range now {
 		if !slices.Contains(before, role) {
-			p.rights.strangers[fmt.Sprintf("%q", role)] = true
+			p.newRoles[fmt.Sprintf("%q", role)] = true
 		}
 	}
 }
@@ -293,7 +263,7 @@ func (p *planner) noteStrangers(now, before []string) {
 func (p *planner) isRevokedSetting(key string) bool {
 	name, isSetting := metadata.SettingName(key)
 	lower := strings.ToLower(name)
-	revoked := isSetting && p.isSource() && (strings.Contains(lower, "role") || strings.Contains(lower, "auth"))
+	revoked := isSetting && p.Target.IsOrigin && (strings.Contains(lower, "role") || strings.Contains(lower, "auth"))
 	if revoked {
 		p.withhold("the setting " + name)
 	}
@@ -301,16 +271,16 @@ func (p *planner) isRevokedSetting(key string) bool {
 }
 
 func (p *planner) noteGrants() {
-	sorted := func(set map[string]bool) string { return some(slices.Sorted(maps.Keys(set))) }
-	if len(p.rights.given) > 0 && !p.scope.whole() {
-		p.Notes = append(p.Notes, "These roles got their grants or their place as admins back: "+sorted(p.rights.given)+".")
+	sorted := func(set map[string]bool) string { return keyspace.Abridge(slices.Sorted(maps.Keys(set))) }
+	if len(p.given) > 0 && !p.Whole() {
+		p.Notes = append(p.Notes, "These roles got their grants or their place as admins back: "+sorted(p.given)+".")
 	}
-	if len(p.rights.withheld) > 0 {
+	if len(p.withheld) > 0 {
 		p.Notes = append(p.Notes, "These permissions of the backup were left out, because they would allow more than this cluster does: "+
-			sorted(p.rights.withheld)+".")
+			sorted(p.withheld)+".")
 	}
-	if len(p.rights.strangers) > 0 {
+	if len(p.newRoles) > 0 {
 		p.Notes = append(p.Notes, "The permissions of the destination apply to the restored topics. They name roles that the backup "+
-			"did not: "+sorted(p.rights.strangers)+".")
+			"did not: "+sorted(p.newRoles)+".")
 	}
 }

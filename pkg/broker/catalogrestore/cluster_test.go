@@ -1,4 +1,4 @@
-package restore_test
+package catalogrestore_test
 
 import (
 	"encoding/json"
@@ -173,7 +173,7 @@ func (c *cluster) plan(b backup, r restore.Request) (*restore.Plan, error) {
 		}
 	}
 	return restore.New(&restore.Input{
-		Request: r, Backup: &manifest.Summary{ID: "backup", Cluster: b.uuid}, Manifest: m, Cluster: c.metadata(), Home: c.home,
+		Table: c.State, Request: r, Backup: &manifest.Summary{ID: "backup", Cluster: b.uuid}, Manifest: m, Cluster: c.metadata(), Home: c.home,
 		OwnBackup: b.uuid == string(c.metadata()[metadata.UUIDKey].Value), Now: time.Now(),
 	})
 }

@@ -1,4 +1,4 @@
-package restore_test
+package catalogrestore_test
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"geminga/pkg/backups/restore"
 	"geminga/pkg/broker/access"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/security/scram"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/authtest"
@@ -233,7 +234,7 @@ func TestARestoreIsRefusedIfADenialCannotFollow(t *testing.T) {
 		s := newCluster(t, "source", "public/default")
 		s.do(shop + "deny intern read topic a/x/" + strings.Repeat("t", 995) + "…")
 		b := s.backUp()
-		if _, err := s.plan(b, restore.Request{Only: "a", As: "longer"}); !errors.Is(err, restore.ErrBadScope) {
+		if _, err := s.plan(b, restore.Request{Only: "a", As: "longer"}); !errors.Is(err, keyspace.ErrBadScope) {
 			t.Errorf("with a name that becomes too long: %v", err)
 		}
 		b.all[metadata.ACLsPrefix+"later"] = metadata.Item{Value: []byte(`{"ofALaterBuild":1}`)}

@@ -1,4 +1,4 @@
-package restore_test
+package catalogrestore_test
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"geminga/pkg/backups/restore"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bubble"
@@ -203,7 +204,7 @@ func restoreAtRandom(t *testing.T, h *history) {
 	before := c.state()
 	for _, cutShort := range []bool{true, false} {
 		plan, err := c.plan(b, r)
-		if errors.Is(err, restore.ErrInTheWay) && !cutShort { // all had been written
+		if errors.Is(err, keyspace.ErrInTheWay) && !cutShort { // all had been written
 			return
 		}
 		c.must(err)

@@ -1,9 +1,10 @@
-package restore
+package catalogrestore
 
 import (
 	"iter"
 	"strings"
 
+	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/acl"
 )
@@ -42,7 +43,7 @@ func regionOf(p acl.Pattern, home naming.NamespaceName) region {
 }
 
 // regionAt returns the topics of a tenant or of a namespace, or one topic.
-func regionAt(p path) region {
+func regionAt(p keyspace.Path) region {
 	name := strings.Join(p, "/")
 	switch len(p) {
 	case 1:
@@ -52,8 +53,6 @@ func regionAt(p path) region {
 	}
 	return region{acl.Topic, name, exactly}
 }
-
-func pathOf(n naming.TopicName) path { return path{n.Tenant, n.NamespaceName().Local(), n.Local} }
 
 func (r region) pattern() acl.Pattern {
 	switch {

@@ -1,4 +1,4 @@
-package restore
+package catalogrestore_test
 
 import (
 	"errors"
@@ -8,7 +8,10 @@ import (
 
 	"geminga/pkg/backups/cut"
 	"geminga/pkg/backups/manifest"
+	"geminga/pkg/backups/restore"
 	"geminga/pkg/broker/access"
+	"geminga/pkg/broker/catalog"
+	"geminga/pkg/keyspace"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/storage/metadata"
 )
@@ -16,8 +19,9 @@ import (
 // What a plan does to topics is tested with brokers, in package backup.
 
 // written returns the values that a restore of a replicated namespace of the cluster east writes.
-func written(r Request, clusterName string, cluster cut.Metadata) (values map[string]string, notes string, _ error) {
-	plan, err := New(&Input{
+func written(r restore.Request, clusterName string, cluster cut.Metadata) (values map[string]string, notes string, _ error) {
+	plan, err := restore.New(&restore.Input{
+		Table:   table(),
 		Request: r, Backup: &manifest.Summary{ClusterName: "east"}, ClusterName: clusterName, Cluster: cluster, Now: time.Now(),
 		Manifest: &manifest.Manifest{Records: map[string][]byte{
 			metadata.ClustersPrefix + "west": []byte(`{"serviceUrl":"http://west"}`),
@@ -41,7 +45,7 @@ func written(r Request, clusterName string, cluster cut.Metadata) (values map[st
 
 func TestReplicationIsOffUnlessItIsAskedFor(t *testing.T) {
 	const permissions = `{"policies":{"auth_policies":{"namespace_auth":{"clerk":["produce"]}},`
-	got, notes, err := written(Request{}, "copy", nil)
+	got, notes, err := written(restore.Request{}, "copy", nil)
 	for key, want := range map[string]string{
 		metadata.ClustersPrefix + "west":      "",
 		metadata.TenantKey("acme"):            `{"adminRoles":["boss"],"allowedClusters":["copy"]}`,
@@ -56,12 +60,12 @@ func TestReplicationIsOffUnlessItIsAskedFor(t *testing.T) {
 		t.Errorf("the notes are %q: %v", notes, err)
 	}
 
-	got, notes, err = written(Request{WithReplication: true}, "east", nil)
+	got, notes, err = written(restore.Request{WithReplication: true}, "east", nil)
 	namespace := got[metadata.NamespaceKey("acme", "shop")]
 	if err != nil || notes != "" || got[metadata.ClustersPrefix+"west"] == "" || !strings.Contains(namespace, `["east","west"]`) {
 		t.Errorf("with replication: %v, %q, %v", got, notes, err)
 	}
-	if _, _, err := written(Request{WithReplication: true}, "copy", nil); !errors.Is(err, ErrBadScope) {
+	if _, _, err := written(restore.Request{WithReplication: true}, "copy", nil); !errors.Is(err, keyspace.ErrBadScope) {
 		t.Errorf("with replication under another name: %v", err)
 	}
 }
@@ -72,7 +76,7 @@ func TestAPartBringsNoRevokedPermissionBack(t *testing.T) {
 		metadata.NamespaceKey("acme", "shop"): {Version: 2, Value: []byte(`{"policies":{}}`)},
 	}
 	for _, only := range []string{"acme", "acme/shop"} {
-		if got, _, err := written(Request{Only: only}, "east", cluster); err != nil || len(got) > 0 {
+		if got, _, err := written(restore.Request{Only: only}, "east", cluster); err != nil || len(got) > 0 {
 			t.Errorf("%s writes %v: %v", only, got, err)
 		}
 	}
@@ -85,8 +89,16 @@ func TestShortNamesInACLsDoNotChangeTheirNamespace(t *testing.T) {
 	})
 	for was, refused := range map[string]bool{"": false, "public/default": false, "hr/x": true} {
 		m := &manifest.Manifest{KafkaNamespace: was, Records: map[string][]byte{denial.Key: denial.Value}}
-		if _, err := New(&Input{Backup: &manifest.Summary{ID: "b"}, Manifest: m}); errors.Is(err, ErrBadScope) != refused {
+		if _, err := restore.New(&restore.Input{Table: table(), Backup: &manifest.Summary{ID: "b"}, Manifest: m}); errors.Is(err, keyspace.ErrBadScope) != refused {
 			t.Errorf("a backup from %q gives %v", was, err)
 		}
 	}
+}
+
+func table() *keyspace.Table {
+	t := new(keyspace.Table)
+	if err := t.Declare(catalog.State(), new(access.Store).State()); err != nil {
+		panic(err)
+	}
+	return t
 }
