@@ -1,4 +1,4 @@
-# `make help` prints the comments that begin with ##. A rule named target.part is run by `make target WHAT=part`.
+# `make help-all` prints the comments that begin with ##. A rule named target.part is run by `make target WHAT=part`.
 
 # Cleared, so that no build changes go.mod.
 export GOFLAGS =
@@ -33,7 +33,7 @@ RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
 tool        = $(AS_BUILD) $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && $(AS_BUILD) ./$(BIN)/$(1)
 
 ## Build and run
-.PHONY: build quick-build run demo cluster images test-image image-binaries clean help
+.PHONY: build quick-build run demo cluster images test-image image-binaries clean help help-all
 
 # The version names the commit wherever Git can tell it, whatever `go env` says.
 VCS = $(shell git rev-parse HEAD >/dev/null 2>&1 && echo auto || echo false)
@@ -84,7 +84,12 @@ image-binaries:
 clean: ## delete bin/ and data/, with the messages of make run, make demo and make cluster
 	rm -rf $(BIN) data
 
-help: ## this list
+EVERYDAY = run demo cluster build install test lint clients bench docs clean help-all
+
+help: ## the everyday targets
+	@for target in $(EVERYDAY); do awk -F ':[^#]*## ' -v name=$$target '$$1 == name { printf "  %-10s %s\n", $$1, $$2 }' Makefile; done
+
+help-all: ## all targets, with the values of WHAT for tests, campaigns and measurements
 	@awk -F ':[^#]*## ' '/^## / { print "\n" substr($$0, 4) } \
 		/^[a-z]/ && NF == 2 { sub(/^[a-z]+\./, "  WHAT=", $$1); printf "  %-21s %s\n", $$1, $$2 }' Makefile
 
