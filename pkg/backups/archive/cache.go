@@ -1,8 +1,10 @@
 package archive
 
 import (
-	"container/list"
+	"math"
 	"sync"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
 // cacheKey names a list of parts, the index of a part, or a block.
@@ -26,10 +28,9 @@ type item struct {
 
 	// Guarded by cache.mu.
 	bytes    int64
-	place    *list.Element // in cache.recent; nil while it is being loaded
-	unread   bool          // it was read ahead, and no reader has come for it
-	streak   int           // how many blocks in a row its reader has read before it
-	followed bool          // what follows it has been read ahead
+	unread   bool // it was read ahead, and no reader has come for it
+	streak   int  // how many blocks in a row its reader has read before it
+	followed bool // what follows it has been read ahead
 }
 
 // cache holds the items that were used last. Readers of the same item share one request.
@@ -38,9 +39,14 @@ type cache struct {
 
 	mu     sync.Mutex
 	items  map[cacheKey]*item
-	recent list.List
-	bytes  int64 // including the items that are being loaded
+	recent *simplelru.LRU[cacheKey, *item] // the items that are loaded; only those can be evicted
+	bytes  int64                           // including the items that are being loaded
 	unread int64
+}
+
+func newCache(capacity int64) *cache {
+	recent, _ := simplelru.NewLRU[cacheKey, *item](math.MaxInt, nil) // it bounds only their number, and fails only for none
+	return &cache{capacity: capacity, items: map[cacheKey]*item{}, recent: recent}
 }
 
 // claim returns the item of a key. If there was none, the caller must load it and call finish.
@@ -51,9 +57,7 @@ func (c *cache) claim(key cacheKey, bytes int64) (_ *item, isNew bool) {
 	if it == nil {
 		return c.addLocked(key, bytes), true
 	}
-	if it.place != nil {
-		c.recent.MoveToBack(it.place)
-	}
+	c.recent.Get(key) // counts as a use
 	c.markReadLocked(it)
 	return it, false
 }
@@ -86,7 +90,7 @@ func (c *cache) addLocked(key cacheKey, bytes int64) *item {
 
 func (c *cache) evictLocked() {
 	for c.bytes > c.capacity && c.recent.Len() > 0 {
-		oldest, _ := c.recent.Remove(c.recent.Front()).(*item)
+		_, oldest, _ := c.recent.RemoveOldest()
 		c.removeLocked(oldest)
 	}
 }
@@ -120,7 +124,7 @@ func (c *cache) finish(it *item, value any, extra int64, err error) {
 	if it.unread {
 		c.unread += extra
 	}
-	it.place = c.recent.PushBack(it)
+	c.recent.Add(it.key, it)
 	c.evictLocked()
 }
 
@@ -138,9 +142,8 @@ func (c *cache) follow(it *item, atEnd bool) (streak int, due bool) {
 func (c *cache) forget(key cacheKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if it := c.items[key]; it != nil && it.place != nil {
-		c.recent.Remove(it.place)
-		c.removeLocked(it)
+	if c.recent.Remove(key) {
+		c.removeLocked(c.items[key])
 	}
 }
 

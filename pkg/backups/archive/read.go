@@ -19,7 +19,7 @@ const readsAtOnce = 64
 type Archive struct {
 	life  context.Context
 	opts  Options
-	cache cache
+	cache *cache
 	slots chan struct{}
 }
 
@@ -51,7 +51,7 @@ func (at Location) Of(l ledgerlist.Ledger) ledgerlist.Ledger {
 func New(life context.Context, o Options) *Archive {
 	return &Archive{
 		life: life, opts: o, slots: make(chan struct{}, readsAtOnce),
-		cache: cache{capacity: o.CacheBytes, items: map[cacheKey]*item{}},
+		cache: newCache(o.CacheBytes),
 	}
 }
 
@@ -181,7 +181,7 @@ func partsKey(l *ledgerlist.Ledger) cacheKey {
 
 // parts includes the missing ones, so that the entries before and after a lost object can still be read.
 func (a *Archive) parts(l *ledgerlist.Ledger) ([]part, error) {
-	parts, err := cached(&a.cache, partsKey(l), func() ([]part, int64, error) {
+	parts, err := cached(a.cache, partsKey(l), func() ([]part, int64, error) {
 		ls := Listing{}
 		err := a.request(l.Copy.Store, func(store objectstore.Store) error { return ls.List(a.life, store, SeriesOf(l).Prefix()) })
 		if err != nil {
@@ -200,7 +200,7 @@ func (a *Archive) index(l *ledgerlist.Ledger, p part) ([]block, error) {
 	if p.missing() {
 		return nil, p.errMissing(l)
 	}
-	return cached(&a.cache, cacheKey{l.Copy.Store, p.key, indexOfPart}, func() (blocks []block, _ int64, err error) {
+	return cached(a.cache, cacheKey{l.Copy.Store, p.key, indexOfPart}, func() (blocks []block, _ int64, err error) {
 		head := make([]byte, min(p.bytes, int64(maxHeaderBytes)))
 		err = a.request(l.Copy.Store, func(store objectstore.Store) error {
 			body, err := store.Get(a.life, p.key, 0, int64(len(head)))

@@ -1,38 +1,40 @@
 package schema
 
 import (
-	"container/list"
 	"context"
+	"math"
 	"sync"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
 // entryOverhead is about what an entry of a cache takes beside its value.
 const entryOverhead = 512
 
-// cache keeps values that never change, up to a number of bytes; the one used longest ago goes first.
-type cache[K comparable, V any] struct {
+// Cache keeps values that never change, up to a number of bytes. The least recently used one goes first.
+type Cache[K comparable, V any] struct {
 	limit   int
 	loading keyedLock[K]
 
 	mu      sync.Mutex
 	size    int
-	entries map[K]*list.Element
-	order   list.List // of cacheEntry, the one used last in front
+	entries *simplelru.LRU[K, cacheEntry[V]]
 }
 
-type cacheEntry[K comparable, V any] struct {
-	key   K
+type cacheEntry[V any] struct {
 	value V
 	size  int
 }
 
-func newCache[K comparable, V any](limit int) *cache[K, V] {
-	return &cache[K, V]{limit: limit, entries: map[K]*list.Element{}}
+// NewCache returns an empty one.
+func NewCache[K comparable, V any](limit int) *Cache[K, V] {
+	entries, _ := simplelru.NewLRU[K, cacheEntry[V]](math.MaxInt, nil) // it bounds only their number, and fails only for none
+	return &Cache[K, V]{limit: limit, entries: entries}
 }
 
-// get returns the value of a key. Of all callers that miss it, one at a time calls load for the value and its size.
+// Get returns the value of a key. Of all callers that miss it, one at a time calls load for the value and its size.
 // An error is not kept.
-func (c *cache[K, V]) get(ctx context.Context, key K, load func() (V, int, error)) (V, error) {
+func (c *Cache[K, V]) Get(ctx context.Context, key K, load func() (V, int, error)) (V, error) {
 	value, ok := c.peek(key)
 	if ok {
 		return value, nil
@@ -47,32 +49,27 @@ func (c *cache[K, V]) get(ctx context.Context, key K, load func() (V, int, error
 	}
 	value, size, err := load()
 	if err == nil {
-		c.add(cacheEntry[K, V]{key, value, size + entryOverhead})
+		c.add(key, cacheEntry[V]{value, size + entryOverhead})
 	}
 	return value, err
 }
 
-func (c *cache[K, V]) peek(key K) (value V, ok bool) {
+func (c *Cache[K, V]) peek(key K) (value V, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e := c.entries[key]
-	if e == nil {
-		return value, false
-	}
-	c.order.MoveToFront(e)
-	return e.Value.(cacheEntry[K, V]).value, true
+	e, ok := c.entries.Get(key)
+	return e.value, ok
 }
 
-func (c *cache[K, V]) add(entry cacheEntry[K, V]) {
+func (c *Cache[K, V]) add(key K, entry cacheEntry[V]) {
 	if entry.size > c.limit {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.entries[entry.key] = c.order.PushFront(entry)
+	c.entries.Add(key, entry)
 	for c.size += entry.size; c.size > c.limit; {
-		oldest := c.order.Remove(c.order.Back()).(cacheEntry[K, V])
-		delete(c.entries, oldest.key)
+		_, oldest, _ := c.entries.RemoveOldest()
 		c.size -= oldest.size
 	}
 }

@@ -7,12 +7,12 @@ import (
 )
 
 func TestCacheLoadsOnceAndDropsTheOldest(t *testing.T) {
-	c, loaded := newCache[rune, rune](2*entryOverhead), ""
+	c, loaded := NewCache[rune, rune](2*entryOverhead), ""
 	for _, key := range "abacab" {
 		var wg sync.WaitGroup
 		for range 20 {
 			wg.Go(func() {
-				got, err := c.get(t.Context(), key, func() (rune, int, error) {
+				got, err := c.Get(t.Context(), key, func() (rune, int, error) {
 					runtime.Gosched()
 					loaded += string(key)
 					return key, 0, nil

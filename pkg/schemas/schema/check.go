@@ -46,7 +46,7 @@ func (r *Registry) validate(ctx context.Context, s Schema) (candidate, error) {
 		return candidate{}, err
 	}
 	h := hash(s)
-	fingerprint, err := r.fingerprints.get(ctx, h.digest, func() (string, int, error) {
+	fingerprint, err := r.fingerprints.Get(ctx, h.digest, func() (string, int, error) {
 		if err := r.workers.acquire(ctx); err != nil {
 			return "", 0, err
 		}
@@ -68,7 +68,7 @@ type parsed struct {
 
 // definition parses s, unless it is in the cache. The caller is one of the workers.
 func (r *Registry) definition(ctx context.Context, s hashed) (*definition, error) {
-	p, err := r.definitions.get(ctx, s.digest, func() (parsed, int, error) {
+	p, err := r.definitions.Get(ctx, s.digest, func() (parsed, int, error) {
 		d, err := parse(s.Schema, 0)
 		if err != nil {
 			err = fmt.Errorf("%w: %s: %w", ErrInvalid, s.Type, err)
@@ -100,7 +100,7 @@ func (r *Registry) check(ctx context.Context, h head, s hashed, rule rule) error
 	if rule.strategy == policy.SchemaAlwaysIncompatible {
 		return fmt.Errorf("%w: the strategy is %s", ErrIncompatible, rule.strategy)
 	}
-	v, err := r.verdicts.get(ctx, checkKey{h.Series, h.Next, s.digest, rule}, func() (verdict, int, error) {
+	v, err := r.verdicts.Get(ctx, checkKey{h.Series, h.Next, s.digest, rule}, func() (verdict, int, error) {
 		err := r.compare(ctx, h, h.Next-1, s, rule)
 		for version := h.Next - 2; err == nil && rule.transitive && version >= h.First; version-- {
 			err = r.compare(ctx, h, version, s, rule)

@@ -96,7 +96,7 @@ func decodeRecord(item metadata.Item) (record, error) {
 func (r *Registry) record(ctx context.Context, h head, version int64) (record, error) {
 	const propertyOverhead = 64
 	key := metadata.SchemaVersionKey(h.Series, version)
-	return r.records.get(ctx, key, func() (record, int, error) {
+	return r.records.Get(ctx, key, func() (record, int, error) {
 		item, err := await(ctx, r.store.Get, key)
 		if err != nil {
 			return record{}, 0, err

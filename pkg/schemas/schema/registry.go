@@ -35,10 +35,10 @@ type Registry struct {
 	// workers bounds parsing and comparing, which take many times a schema's size in memory.
 	workers semaphore
 
-	records      *cache[string, record]
-	definitions  *cache[digest, parsed]
-	fingerprints *cache[digest, string] // all that a known schema needs, however large its definition
-	verdicts     *cache[checkKey, verdict]
+	records      *Cache[string, record]
+	definitions  *Cache[digest, parsed]
+	fingerprints *Cache[digest, string] // all that a known schema needs, however large its definition
+	verdicts     *Cache[checkKey, verdict]
 }
 
 // NewRegistry returns a registry over a store, which other registries may share.
@@ -46,10 +46,10 @@ func NewRegistry(store Store) *Registry {
 	return &Registry{
 		store:        store,
 		workers:      make(semaphore, min(maxWorkers, runtime.GOMAXPROCS(0))),
-		records:      newCache[string, record](recordCacheSize),
-		definitions:  newCache[digest, parsed](definitionCacheSize),
-		fingerprints: newCache[digest, string](fingerprintCacheSize),
-		verdicts:     newCache[checkKey, verdict](verdictCacheSize),
+		records:      NewCache[string, record](recordCacheSize),
+		definitions:  NewCache[digest, parsed](definitionCacheSize),
+		fingerprints: NewCache[digest, string](fingerprintCacheSize),
+		verdicts:     NewCache[checkKey, verdict](verdictCacheSize),
 	}
 }
 

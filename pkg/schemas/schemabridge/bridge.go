@@ -31,13 +31,14 @@ type Bridge struct {
 	topics    *schema.Registry
 	strategy  StrategyOf
 	enabled   bool
-	forms     formCache
+	forms     *schema.Cache[formKey, *form]
 	converted conversionCache
 }
 
 // New must be called before the registry of the topics is used.
 func New(o Options, meta *metastore.Store, topics *schema.Registry, strategy StrategyOf) *Bridge {
 	b := &Bridge{Subjects: subjects.New(meta, o.Namespace), topics: topics, strategy: strategy, enabled: o.Enabled}
+	b.forms = schema.NewCache[formKey, *form](formCacheSize)
 	topics.Join(b)
 	return b
 }

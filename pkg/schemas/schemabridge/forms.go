@@ -31,13 +31,6 @@ func (f *form) sameAvro(other *form) bool {
 	return f.avro != nil && other.avro != nil && f.avro.Whole == other.avro.Whole
 }
 
-// formCache lets the readers of all partitions share their forms.
-type formCache struct {
-	mu     sync.Mutex
-	byText map[formKey]func() *form
-	size   int
-}
-
 type formKey struct {
 	kind schema.Type
 	data string
@@ -45,19 +38,12 @@ type formKey struct {
 
 const formCacheSize = 4 << 20
 
-func (c *formCache) of(s schema.Schema) *form {
-	key := formKey{s.Type, string(s.Data)}
-	c.mu.Lock()
-	get := c.byText[key]
-	if get == nil {
-		if c.byText == nil || c.size > formCacheSize {
-			c.byText, c.size = map[formKey]func() *form{}, 0
-		}
-		get = sync.OnceValue(func() *form { return newForm(s) })
-		c.byText[key], c.size = get, c.size+len(s.Data)
-	}
-	c.mu.Unlock()
-	return get()
+// formOf lets the readers of all partitions share their forms.
+func (b *Bridge) formOf(s schema.Schema) *form {
+	f, _ := b.forms.Get(context.Background(), formKey{s.Type, string(s.Data)}, func() (*form, int, error) {
+		return newForm(s), len(s.Data), nil
+	})
+	return f
 }
 
 func newForm(s schema.Schema) *form {
@@ -132,7 +118,7 @@ func (h *history) reload(ctx context.Context) error {
 	}
 	h.versions, h.changes = nil, h.changes+1
 	for _, s := range all {
-		h.versions = append(h.versions, &version{Stored: s, form: sync.OnceValue(func() *form { return h.bridge.forms.of(s.Schema) })})
+		h.versions = append(h.versions, &version{Stored: s, form: sync.OnceValue(func() *form { return h.bridge.formOf(s.Schema) })})
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ func (t *Translator) prepare(ctx context.Context) error {
 			t.own = t.versions[n-1].form()
 		}
 	case t.own == nil:
-		t.own = t.bridge.forms.of(t.declared)
+		t.own = t.bridge.formOf(t.declared)
 	}
 	if t.writers == nil || t.known != t.changes || len(t.writers)+len(t.files) > maxWriters {
 		t.writers, t.files, t.known = map[writerKey]*writer{}, map[*subjects.Schema][][]int{}, t.changes

@@ -76,7 +76,7 @@ func (t *Translator) newWriter(ctx context.Context, key writerKey) (*writer, err
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{form: t.bridge.forms.of(named), version: kafkabatch.NoVersion, ofTopic: t.state.IsLiveIn(name, t.names)}
+	w := &writer{form: t.bridge.formOf(named), version: kafkabatch.NoVersion, ofTopic: t.state.IsLiveIn(name, t.names)}
 	if why := t.checkReadable(w.form); why != nil {
 		w.unreadable = fmt.Errorf("the consumer's schema cannot read that with %s: %w", name, why)
 	}
