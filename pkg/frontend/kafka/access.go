@@ -33,7 +33,7 @@ var (
 	errDuplicate       = errors.New("the request names the same credential twice")
 )
 
-var accessCodes = []struct {
+var accessCodeTable = []struct {
 	err  error
 	code int16
 }{
@@ -57,7 +57,7 @@ func accessResult(err error) (code int16, message *string) {
 		return 0, nil
 	}
 	message = new(fmt.Sprintf("%.1000s", err))
-	for _, c := range accessCodes {
+	for _, c := range accessCodeTable {
 		if errors.Is(err, c.err) {
 			return c.code, message
 		}

@@ -75,7 +75,7 @@ func handleListTransactions(ctx context.Context, c *client, req *kmsg.ListTransa
 	if s == nil {
 		return resp
 	}
-	all, err := visibleProducers(c, ctx)
+	all, err := visibleProducers(ctx, c)
 	if err != nil {
 		resp.ErrorCode = codeCoordinatorLoading
 	}
@@ -96,7 +96,7 @@ func handleListTransactions(ctx context.Context, c *client, req *kmsg.ListTransa
 	return resp
 }
 
-func visibleProducers(c *client, ctx context.Context) ([]txnstate.ProducerInfo, error) {
+func visibleProducers(ctx context.Context, c *client) ([]txnstate.ProducerInfo, error) {
 	core, id := c.front.core, c.identity
 	who := core.Transactions.Caller(id)
 	all, err := core.Transactions.Producers(ctx, txnstate.Caller{Superuser: true})

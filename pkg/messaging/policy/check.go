@@ -47,8 +47,8 @@ func among(what string, known []string, values ...string) error {
 }
 
 var (
-	subscriptionTypes     = []string{"Exclusive", "Shared", "Failover", "Key_Shared"}
-	subscriptionAuthModes = []string{"None", "Prefix"}
+	subscriptionTypeNames     = []string{"Exclusive", "Shared", "Failover", "Key_Shared"}
+	subscriptionAuthModeNames = []string{"None", "Prefix"}
 )
 
 // MaxPartitions is the most that a topic can have.
@@ -60,8 +60,8 @@ func (p *Policies) Check(cluster string) error {
 	return cmp.Or(
 		refuseIf(noStrategy != nil, ErrMalformed, "%v", noStrategy),
 		among("strategy of automatic updates", slices.Sorted(maps.Keys(autoUpdateStrategyNames)), cmp.Or(p.AutoUpdateStrategy, "Full")),
-		among("subscription type", subscriptionTypes, p.SubscriptionTypes...),
-		among("subscriptionAuthMode", subscriptionAuthModes, cmp.Or(p.SubscriptionAuthMode, "None")),
+		among("subscription type", subscriptionTypeNames, p.SubscriptionTypes...),
+		among("subscriptionAuthMode", subscriptionAuthModeNames, cmp.Or(p.SubscriptionAuthMode, "None")),
 		atLeast(p.SubscriptionExpiration, 0, "Invalid value for subscription expiration time"),
 		p.checkNumbers(),
 		p.Retention.check(), p.checkQuotas(), p.checkRates(), p.InactiveTopics.check(), p.DelayedDelivery.check(),

@@ -332,7 +332,7 @@ func clientPolicies() []Descriptor {
 			Topic:       post("subscriptionTypesEnabled").or([]string{}),
 			Description: "the types that consumers may subscribe with",
 			Title:       "Subscription types", Command: "subscription-types",
-			Parts: []Part{{Type: TypeSet, Label: "Types", Options: options(subscriptionTypes...)}},
+			Parts: []Part{{Type: TypeSet, Label: "Types", Options: options(subscriptionTypeNames...)}},
 		},
 		{
 			Field:       func(p *Policies) any { return &p.EncryptionRequired },
@@ -347,7 +347,7 @@ func clientPolicies() []Descriptor {
 			Description: WithAuthorization + "with `Prefix`, a subscription's name must begin with the role",
 			Help:        "with prefix, a subscription's name must begin with the role",
 			Title:       "Subscription names", Command: "subscription-auth-mode",
-			Parts: []Part{choice("Subscription names", options(subscriptionAuthModes...)...)},
+			Parts: []Part{choice("Subscription names", options(subscriptionAuthModeNames...)...)},
 		},
 	}
 }
