@@ -11,13 +11,13 @@ type Level string
 
 // The levels, the worst first.
 const (
-	Blocker Level = "blocker" // nothing is copied until it is put right
+	Blocker Level = "blocker" // nothing is copied until it is fixed
 	Gap     Level = "gap"     // some messages may not reach Geminga
-	Waiting Level = "waiting" // it passes with time, or with another copy
+	Waiting Level = "waiting" // time or another copy resolves it
 	Note    Level = "note"
 )
 
-// Finding is one thing to know, with all that it is true of.
+// Finding is one problem or remark, with the topics or groups that it applies to.
 type Finding struct {
 	Level    Level    `json:"level"`
 	Text     string   `json:"text"`

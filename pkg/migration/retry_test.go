@@ -4,8 +4,9 @@ import (
 	"errors"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"geminga/pkg/testkit/bubble"
 )
 
 func TestRetry(t *testing.T) {
@@ -22,7 +23,7 @@ func TestRetry(t *testing.T) {
 		"the attempts run out":   {Retry{MinAttempts: 5}, 99, io.EOF, 5, io.EOF},
 		"attempts beyond a time": {Retry{MinAttempts: 5, Timeout: time.Second}, 99, io.EOF, 5, io.EOF},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			c.retry.Interval = time.Second
 			c.retry.Retryable = func(err error) bool { return errors.Is(err, io.EOF) }
 			attempts := 0

@@ -17,7 +17,7 @@ func (fi *finisher) cancel(ctx context.Context, force bool) (e Ending, err error
 		return e, err
 	}
 	if len(fi.moves(state.underWay)) == 0 {
-		return e, fi.endAgain(ctx, cancelled)
+		return e, fi.repeatCleanup(ctx, cancelled)
 	}
 	if !force {
 		if err := refusal(obstaclesToCancel(s)); err != nil {
@@ -72,6 +72,6 @@ func (fi *finisher) awaitReturned(ctx context.Context, parts []*partition) error
 		}
 		return unsent, p.to.flow()
 	}
-	behind := those(parts, func(p *partition) bool { return p.to.replicator.Backlog > 0 })
+	behind := filter(parts, func(p *partition) bool { return p.to.replicator.Backlog > 0 })
 	return fi.surveyor.awaitAll(ctx, behind, pending)
 }

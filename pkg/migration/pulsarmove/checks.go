@@ -25,11 +25,12 @@ func (c checker) checkClusters(version string, dynamic []string) {
 	}
 	for _, name := range []string{c.names.pulsar, c.names.geminga} {
 		if strings.Contains(name, ".") {
-			c.found.Add(migration.Blocker, "A replicator cannot tell a cluster whose name has a dot.", name)
+			c.found.Add(migration.Blocker, "Replication does not work with a cluster whose name contains a dot.", name)
 		}
 	}
 	if c.names.pulsar == c.names.geminga {
-		c.found.Add(migration.Blocker, fmt.Sprintf("Both clusters are named %q. Give Geminga's brokers another clusterName.", c.names.pulsar))
+		c.found.Add(migration.Blocker, fmt.Sprintf("Both clusters are named %q. Give Geminga's brokers another clusterName.",
+			c.names.pulsar))
 	}
 }
 
@@ -53,11 +54,12 @@ func (c checker) checkSettings() {
 	}
 	for _, name := range []string{"entryFilterNames", "brokerInterceptors", "messagingProtocols", "additionalServlets"} {
 		if value := strings.Trim(c.pulsar.text(name), "[]"); value != "" {
-			c.found.Add(migration.Note, "Geminga runs no plugins of Pulsar's.", name+"="+value)
+			c.found.Add(migration.Note, "Geminga does not run Pulsar's plugins.", name+"="+value)
 		}
 	}
 	if driver := c.pulsar.text("managedLedgerOffloadDriver"); driver != "" {
-		c.found.Add(migration.Note, "Geminga does not read Pulsar's offloaded objects. It offloads to the stores that its own settings name.",
+		c.found.Add(migration.Note, "Geminga does not read Pulsar's offloaded objects. It offloads to the stores "+
+			"that its own settings name.",
 			"managedLedgerOffloadDriver="+driver)
 	}
 	const larger = "Pulsar takes larger messages than Geminga, and one of them would stop its topic's copy."
@@ -171,7 +173,8 @@ func (c checker) checkValues(subject string, values []value) {
 func (c checker) checkPartition(p *partition) {
 	subject := p.topic.String()
 	if slices.ContainsFunc(p.from.internal.Ledgers, func(l adminclient.Ledger) bool { return l.Offloaded }) {
-		c.found.Add(migration.Note, "Offloaded ledgers are read back by Pulsar, and need room on Geminga's bookies until it offloads them itself.",
+		c.found.Add(migration.Note, "Offloaded ledgers are read back by Pulsar, and need room on Geminga's bookies until "+
+			"it offloads them itself.",
 			subject)
 	}
 	if p.from.compacted() {
@@ -190,10 +193,12 @@ func (c checker) checkPartition(p *partition) {
 }
 
 func (c checker) checkExclusive(p *partition) {
-	c.found.Add(migration.Note, "Exclusive access holds within one cluster. Stop such a producer on Pulsar before you start it on Geminga: "+
+	c.found.Add(migration.Note, "Exclusive access holds within one cluster. Stop such a producer on Pulsar before "+
+		"you start it on Geminga: "+
 		"while messages return, none gets exclusive access on Pulsar.", p.topic.String())
 	if slices.ContainsFunc(p.from.durable(), func(name string) bool { return p.from.Subscriptions[name].Replicated }) {
-		c.found.Add(migration.Note, "A replicated subscription keeps Geminga's replicator connected to Pulsar, where an exclusive producer "+
+		c.found.Add(migration.Note, "A replicated subscription keeps Geminga's replicator connected to Pulsar, "+
+			"where an exclusive producer "+
 			"then cannot start again. Switch the replication of the subscription off.", p.topic.String())
 	}
 }

@@ -228,8 +228,8 @@ func (c *cluster) partitions(ctx context.Context, name naming.TopicName) (int, e
 	return t.Partitions, c.failed(name, err)
 }
 
-// look reads the positions before the backlogs, so a backlog of 0 covers the last entry that it has seen.
-func (c *cluster) look(ctx context.Context, name naming.TopicName, other *cluster) (_ view, err error) {
+// readView reads the positions before the backlogs, so a backlog of 0 covers the last entry that it has seen.
+func (c *cluster) readView(ctx context.Context, name naming.TopicName, other *cluster) (_ view, err error) {
 	var internal adminclient.InternalStats
 	var stats topicStats
 	if name.IsPersistent() {

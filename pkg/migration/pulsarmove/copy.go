@@ -51,7 +51,7 @@ func (cp *copier) begin(ctx context.Context, namespaces []*namespace) error {
 			}
 		}
 	}
-	err := inTurn([]func() error{
+	err := runSteps([]func() error{
 		func() error { return cp.linker.startAtEarliest(ctx) },
 		func() error { return cp.linker.register(ctx, cp.geminga) },
 		func() error { return cp.linker.register(ctx, cp.pulsar) },
@@ -115,7 +115,7 @@ func (cp *copier) copyNamespace(ctx context.Context, ns *namespace) error {
 		return cp.geminga.failed(ns, err)
 	}
 	values := cp.values(ns)
-	if err := cp.policies.holdNamespace(ctx, ns, values); err != nil {
+	if err := cp.policies.suspendNamespacePolicies(ctx, ns, values); err != nil {
 		return err
 	}
 	if err := cp.geminga.addProperties(ctx, ns.scope(), ns.Properties); err != nil {
@@ -129,7 +129,7 @@ func (cp *copier) copyNamespace(ctx context.Context, ns *namespace) error {
 	if err := cp.grant(ctx, ns.scope(), ns.Auth.Roles); err != nil {
 		return err
 	}
-	return cp.policies.lift(ctx, ns, values)
+	return cp.policies.suspendOnPulsar(ctx, ns, values)
 }
 
 func (cp *copier) grant(ctx context.Context, scope adminclient.Scope, roles map[string][]string) error {
@@ -142,7 +142,7 @@ func (cp *copier) grant(ctx context.Context, scope adminclient.Scope, roles map[
 }
 
 func (cp *copier) copyTopics(ctx context.Context, topics []*topic) error {
-	if err := each(ctx, cp.activity, "Copying topics", those(topics, (*topic).stored), cp.copyTopic); err != nil {
+	if err := each(ctx, cp.activity, "Copying topics", filter(topics, (*topic).stored), cp.copyTopic); err != nil {
 		return err
 	}
 	for _, t := range topics {
@@ -153,17 +153,17 @@ func (cp *copier) copyTopics(ctx context.Context, topics []*topic) error {
 
 func (cp *copier) copyTopic(ctx context.Context, t *topic) error {
 	if t.inGeminga != absent && t.namespace.state != linked {
-		if err := cp.policies.holdTopic(ctx, t); err != nil {
+		if err := cp.policies.suspendTopicPolicies(ctx, t); err != nil {
 			return err
 		}
 	}
-	return inTurn([]func() error{
+	return runSteps([]func() error{
 		func() error { return cp.createTopic(ctx, t) },
 		func() error { return cp.copySchemas(ctx, t) },
 		func() error { return cp.geminga.addProperties(ctx, t.scope(), t.properties) },
 		func() error { return cp.grant(ctx, t.scope(), t.roles) },
 		func() error { return cp.policies.setTopicPolicies(ctx, t, false) },
-		func() error { return cp.policies.lift(ctx, t.namespace, t.values) },
+		func() error { return cp.policies.suspendOnPulsar(ctx, t.namespace, t.values) },
 	})
 }
 
@@ -195,7 +195,7 @@ func (cp *copier) updateAll(ctx context.Context) (Status, error) {
 	if !slices.ContainsFunc(s.namespaces, func(ns *namespace) bool { return ns.state == linked }) {
 		return Status{}, migration.ErrNoMove
 	}
-	if err := cp.monitor.lookAgain(ctx, s); err != nil {
+	if err := cp.monitor.recheck(ctx, s); err != nil {
 		return Status{}, err
 	}
 	status := cp.status(s)

@@ -22,7 +22,7 @@ func (sv *surveyor) readDetails(ctx context.Context, topics []*topic) error {
 		}
 		return sv.readTopicPolicies(ctx, t)
 	}
-	return eachTopic(ctx, sv.activity, "Reading policies and schemas", those(topics, (*topic).stored), read)
+	return eachTopic(ctx, sv.activity, "Reading policies and schemas", filter(topics, (*topic).stored), read)
 }
 
 func (sv *surveyor) readTopicDetails(ctx context.Context, t *topic) (err error) {
@@ -45,7 +45,7 @@ func (sv *surveyor) readTopicDetails(ctx context.Context, t *topic) (err error) 
 func (t *topic) ownRoles(all map[string][]string) map[string][]string {
 	own, auth := map[string][]string{}, &t.namespace.Auth
 	for role, actions := range all {
-		actions = those(actions, func(action string) bool {
+		actions = filter(actions, func(action string) bool {
 			return !slices.Contains(auth.Roles[role], action) || slices.Contains(auth.Topics[t.String()][role], action)
 		})
 		if len(actions) > 0 {

@@ -65,17 +65,17 @@ func (en *env) retryOn(ctx context.Context, status int, request func() error) er
 
 const requestsAtOnce = 8
 
-// each is atOnce with its progress shown.
+// each is inParallel with its progress shown.
 func each[T any](ctx context.Context, activity *migration.Activity, what string, items []T, do func(context.Context, T) error) error {
 	done := activity.Begin(what, int64(len(items)))
-	return atOnce(ctx, items, func(ctx context.Context, item T) error {
+	return inParallel(ctx, items, func(ctx context.Context, item T) error {
 		defer done.Add(1)
 		return do(ctx, item)
 	})
 }
 
-// atOnce works on several items at a time, and stops at the first error.
-func atOnce[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
+// inParallel works on several items at a time, and stops at the first error.
+func inParallel[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(requestsAtOnce)
 	for _, item := range items {
@@ -89,8 +89,8 @@ func atOnce[T any](ctx context.Context, items []T, do func(context.Context, T) e
 	return group.Wait()
 }
 
-// inTurn stops at the first error.
-func inTurn(steps []func() error) error {
+// runSteps stops at the first error.
+func runSteps(steps []func() error) error {
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err

@@ -35,27 +35,27 @@ func (fi *finisher) finish(ctx context.Context, force bool) (e Ending, err error
 		return e, err
 	}
 	if len(fi.moves(state.underWay)) == 0 {
-		return e, fi.endAgain(ctx, finished)
+		return e, fi.repeatCleanup(ctx, finished)
 	}
-	open := &survey{namespaces: those(s.namespaces, func(ns *namespace) bool { return ns.state != closing })}
+	open := &survey{namespaces: filter(s.namespaces, func(ns *namespace) bool { return ns.state != closing })}
 	if !force {
 		if err := fi.checkReady(ctx, open); err != nil {
 			return e, err
 		}
 	}
 	isUnderWay := func(ns *namespace) bool { return ns.state.underWay() }
-	all := those(s.namespaces, isUnderWay)
-	open.namespaces = those(open.namespaces, isUnderWay)
+	all := filter(s.namespaces, isUnderWay)
+	open.namespaces = filter(open.namespaces, isUnderWay)
 	steps := []func() error{
 		func() error { return fi.surveyor.readDetails(ctx, topicsOf(all...)) },
 		func() error { return fi.copier.copyAll(ctx, open.namespaces) },
-		func() error { return fi.closeWayBack(ctx, open, force) },
+		func() error { return fi.stopReverseReplication(ctx, open, force) },
 		func() error { return fi.unlinkPulsar(ctx, all) },
-		func() error { return fi.checkNothingCame(ctx, all, force) },
+		func() error { return fi.checkNoLateWrites(ctx, all, force) },
 		func() error { return fi.keys.compactOnGeminga(ctx, all) },
 		func() error { return fi.release(ctx, all) },
 	}
-	if err := inTurn(steps); err != nil {
+	if err := runSteps(steps); err != nil {
 		return e, err
 	}
 	if !force && len(open.namespaces) > 0 {
@@ -83,8 +83,8 @@ func (fi *finisher) moves(wanted func(state) bool) (names []string) {
 	return names
 }
 
-// endAgain does the last step of a move that has ended in a state.
-func (fi *finisher) endAgain(ctx context.Context, ended state) error {
+// repeatCleanup does the last step of a move that has ended in a state.
+func (fi *finisher) repeatCleanup(ctx context.Context, ended state) error {
 	if len(fi.moves(func(s state) bool { return s == ended })) == 0 {
 		return migration.ErrNoMove
 	}
@@ -92,7 +92,7 @@ func (fi *finisher) endAgain(ctx context.Context, ended state) error {
 }
 
 func (fi *finisher) checkReady(ctx context.Context, s *survey) error {
-	if err := fi.monitor.lookAgain(ctx, s); err != nil {
+	if err := fi.monitor.recheck(ctx, s); err != nil {
 		return err
 	}
 	return refusal(obstaclesToFinish(s, fi.names(), fi.opts.AcceptGaps))
@@ -123,14 +123,14 @@ func obstaclesToFinish(s *survey, names clusterNames, acceptGaps bool) migration
 	return found
 }
 
-// closeWayBack compares both sides while a refusal still leaves everything as it is. Then it stops the way back, so that nothing
+// stopReverseReplication compares both sides while a refusal still leaves everything as it is. Then it stops the way back, so that nothing
 // writes to Pulsar's topics, and their ends show whether a producer has come after all.
-func (fi *finisher) closeWayBack(ctx context.Context, s *survey, force bool) error {
+func (fi *finisher) stopReverseReplication(ctx context.Context, s *survey, force bool) error {
 	parts := partitionsOf(s.namespaces...)
 	unlink := func() error { return fi.linker.unlink(ctx, fi.geminga, namesOf(s.namespaces)) }
 	steps := []func() error{
 		func() error { return fi.verifier.verify(ctx, comparableIn(s.namespaces)) },
-		func() error { return fi.surveyor.lookAt(ctx, parts) },
+		func() error { return fi.surveyor.refresh(ctx, parts) },
 		func() error { return fi.checkReady(ctx, s) },
 		unlink,
 		func() error { return fi.pause(ctx) },
@@ -140,7 +140,7 @@ func (fi *finisher) closeWayBack(ctx context.Context, s *survey, force bool) err
 	if force {
 		steps = []func() error{unlink}
 	}
-	if err := inTurn(steps); err != nil {
+	if err := runSteps(steps); err != nil {
 		return err
 	}
 	for _, ns := range s.namespaces {
@@ -161,7 +161,7 @@ func hasUnsent(p *partition) (string, *flow) {
 
 // verifyRest compares the entries that Pulsar has got since the comparison.
 func (fi *finisher) verifyRest(ctx context.Context, s *survey) error {
-	grown := those(comparableIn(s.namespaces), func(p *partition) bool {
+	grown := filter(comparableIn(s.namespaces), func(p *partition) bool {
 		return p.compared == nil || p.compared.err == nil && p.compared.last.Before(p.from.internal.Last)
 	})
 	if len(grown) == 0 {
@@ -207,8 +207,8 @@ func (fi *finisher) unlinkPulsar(ctx context.Context, namespaces []*namespace) e
 	return fi.keys.dropHolds(ctx, parts)
 }
 
-// checkNothingCame lists the topics anew, as a late producer may have created one.
-func (fi *finisher) checkNothingCame(ctx context.Context, namespaces []*namespace, force bool) error {
+// checkNoLateWrites lists the topics anew, as a late producer may have created one.
+func (fi *finisher) checkNoLateWrites(ctx context.Context, namespaces []*namespace, force bool) error {
 	if force {
 		return nil
 	}
@@ -229,8 +229,8 @@ func (fi *finisher) checkNothingCame(ctx context.Context, namespaces []*namespac
 // release puts the policies in force that have waited. The topics' come first: they may keep what the namespace's would delete.
 func (fi *finisher) release(ctx context.Context, namespaces []*namespace) error {
 	names := namesOf(namespaces)
-	topics := those(topicsOf(namespaces...), func(t *topic) bool { return t.inGeminga != absent })
-	return inTurn([]func() error{
+	topics := filter(topicsOf(namespaces...), func(t *topic) bool { return t.inGeminga != absent })
+	return runSteps([]func() error{
 		func() error {
 			return fi.linker.undo(ctx, kindReader, func(r record) bool { return slices.Contains(names, r.Owner) })
 		},
@@ -244,7 +244,7 @@ func (fi *finisher) release(ctx context.Context, namespaces []*namespace) error 
 		},
 		func() error { return fi.pause(ctx) },
 		func() error {
-			return each(ctx, fi.activity, "Setting policies", namespaces, fi.policies.releaseNamespace)
+			return each(ctx, fi.activity, "Setting policies", namespaces, fi.policies.restoreNamespacePolicies)
 		},
 	})
 }
@@ -262,7 +262,7 @@ func (fi *finisher) end(ctx context.Context, surveyed []*namespace, ended state)
 	names := fi.moves(state.underWay)
 	for _, name := range names {
 		own := func(r record) bool { return r.Owner == name }
-		err := inTurn([]func() error{
+		err := runSteps([]func() error{
 			func() error { return fi.linker.undo(ctx, kindList, own) },
 			func() error { return fi.linker.undo(ctx, kindReader, own) },
 			func() error {

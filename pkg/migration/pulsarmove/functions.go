@@ -41,7 +41,8 @@ func (pl *planner) findFunctions(ctx context.Context, ns *namespace, plan *Plan)
 			}
 			f := PlanFunction(kind, ns.name, name, config)
 			plan.Functions = append(plan.Functions, f)
-			plan.Findings.Add(migration.Note, "Functions and connectors are not copied. Move them to a worker of Geminga's with the commands "+
+			plan.Findings.Add(migration.Note, "Functions and connectors are not copied. Move them to a worker of "+
+				"Geminga's with the commands "+
 				"that plan prints.", f.Name)
 		}
 	}

@@ -43,7 +43,7 @@ func (v *view) hasCompaction() bool {
 // compactOnGeminga must come before the end of unlimited retention. Until then the keys are ordinary messages there, which go as
 // soon as the subscriptions have passed them.
 func (kc *keyCopier) compactOnGeminga(ctx context.Context, namespaces []*namespace) error {
-	parts := those(partitionsOf(namespaces...), func(p *partition) bool {
+	parts := filter(partitionsOf(namespaces...), func(p *partition) bool {
 		return p.from.hasCompaction() && p.to.internal.Entries > 0
 	})
 	return each(ctx, kc.activity, "Compacting topics", parts, func(ctx context.Context, p *partition) error {
@@ -74,8 +74,8 @@ func (kc *keyCopier) compact(ctx context.Context, name naming.TopicName) error {
 
 // linkWithKeys is link for a namespace whose topics and subscriptions are on Geminga.
 func (kc *keyCopier) linkWithKeys(ctx context.Context, ns *namespace) error {
-	parts := those(partitionsOf(ns), func(p *partition) bool { return p.from.hasCompaction() || p.from.hold != nil })
-	if err := kc.surveyor.lookAt(ctx, parts); err != nil {
+	parts := filter(partitionsOf(ns), func(p *partition) bool { return p.from.hasCompaction() || p.from.hold != nil })
+	if err := kc.surveyor.refresh(ctx, parts); err != nil {
 		return err
 	}
 	if err := each(ctx, kc.activity, "Copying compacted keys", parts, kc.copyKeys); err != nil {

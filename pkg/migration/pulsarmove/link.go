@@ -127,7 +127,7 @@ func (lk *linker) startAtEarliest(ctx context.Context) error {
 
 // editedList returns a cluster's list with or without the other one. Every list that is sent comes from here.
 func editedList(list []string, own, other string, with bool) ([]string, error) {
-	list = those(list, func(name string) bool { return name != other })
+	list = filter(list, func(name string) bool { return name != other })
 	if !slices.Contains(list, own) {
 		return nil, fmt.Errorf("%w: %q has no %q", errOwnAbsent, list, own)
 	}

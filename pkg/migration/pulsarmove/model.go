@@ -133,8 +133,8 @@ func namesOf(namespaces []*namespace) (names []string) {
 	return names
 }
 
-// those returns the items of which keep is true.
-func those[T any](items []T, keep func(T) bool) []T {
+// filter returns the items of which keep is true.
+func filter[T any](items []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !keep(item) })
 }
 
@@ -213,7 +213,7 @@ func (v *view) hasSent(entry adminclient.Position) bool {
 
 // durable returns the names of the subscriptions that are moved.
 func (v *view) durable() []string {
-	return those(slices.Sorted(maps.Keys(v.Subscriptions)), func(name string) bool { return v.Subscriptions[name].Durable })
+	return filter(slices.Sorted(maps.Keys(v.Subscriptions)), func(name string) bool { return v.Subscriptions[name].Durable })
 }
 
 func (v *view) clients() Clients {

@@ -44,7 +44,7 @@ func (en *env) values(ns *namespace) []value {
 	return namespaceValues(ns, en.pulsar.settings, en.originalOn(en.pulsar, ns))
 }
 
-func (pe *policyEditor) lift(ctx context.Context, ns *namespace, values []value) error {
+func (pe *policyEditor) suspendOnPulsar(ctx context.Context, ns *namespace, values []value) error {
 	for _, o := range liftsOf(values) {
 		if err := pe.override(ctx, pe.pulsar, kindPolicy, ns.String(), o); err != nil {
 			return err
@@ -53,8 +53,8 @@ func (pe *policyEditor) lift(ctx context.Context, ns *namespace, values []value)
 	return nil
 }
 
-// holdNamespace switches the policies off that wait for the end of the move, and sets the others.
-func (pe *policyEditor) holdNamespace(ctx context.Context, ns *namespace, values []value) error {
+// suspendNamespacePolicies switches the policies off that wait for the end of the move, and sets the others.
+func (pe *policyEditor) suspendNamespacePolicies(ctx context.Context, ns *namespace, values []value) error {
 	onTarget, _, err := pe.geminga.namespacePolicies(ctx, ns.name)
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func (pe *policyEditor) holdNamespace(ctx context.Context, ns *namespace, values
 	return nil
 }
 
-func (pe *policyEditor) releaseNamespace(ctx context.Context, ns *namespace) error {
+func (pe *policyEditor) restoreNamespacePolicies(ctx context.Context, ns *namespace) error {
 	r, held := pe.journal.find(record{Kind: kindHeld, Owner: ns.String()})
 	if !held {
 		return nil
@@ -99,8 +99,8 @@ func (pe *policyEditor) releaseNamespace(ctx context.Context, ns *namespace) err
 	return pe.journal.remove(ctx, r)
 }
 
-// holdTopic switches off what a topic that Geminga had before the move sets itself, which would win over its namespace.
-func (pe *policyEditor) holdTopic(ctx context.Context, t *topic) error {
+// suspendTopicPolicies switches off what a topic that Geminga had before the move sets itself, which would win over its namespace.
+func (pe *policyEditor) suspendTopicPolicies(ctx context.Context, t *topic) error {
 	for i := range slices.Backward(policyTable) { // the quotas first, as unlimited retention fits any
 		p := &policyTable[i]
 		if p.off == unset || !p.ofTopic.exists() {

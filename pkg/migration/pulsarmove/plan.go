@@ -56,7 +56,8 @@ func (pl *planner) plan(ctx context.Context) (s *survey, plan Plan, err error) {
 		return nil, plan, err
 	}
 	plan = Plan{
-		Pulsar: pl.pulsar.name, Geminga: pl.geminga.name, Namespaces: []NamespacePlan{}, Findings: append(migration.Findings{}, s.findings...),
+		Pulsar: pl.pulsar.name, Geminga: pl.geminga.name, Namespaces: []NamespacePlan{}, Findings: append(migration.Findings{},
+			s.findings...),
 	}
 	if err := pl.planLink(ctx, &plan); err != nil {
 		return nil, plan, err
@@ -82,9 +83,9 @@ func (en *env) checker(found *migration.Findings) checker {
 func countNamespace(ns *namespace, values []value) NamespacePlan {
 	n := NamespacePlan{Name: ns.String(), Topics: len(ns.topics), Permissions: len(ns.Auth.Roles) + len(ns.Auth.Subscriptions)}
 	copied := func(v value) bool { return v.own != unset && v.lacks == "" }
-	n.Policies = len(those(values, copied))
+	n.Policies = len(filter(values, copied))
 	for _, t := range ns.topics {
-		n.Policies += len(those(t.values, copied))
+		n.Policies += len(filter(t.values, copied))
 		n.Partitions += len(t.parts)
 		n.Subscriptions += len(t.subscriptions())
 		n.Schemas += len(t.schemas)

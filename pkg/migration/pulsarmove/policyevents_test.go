@@ -29,7 +29,7 @@ func TestPolicyEventsNameTheTopicsToAsk(t *testing.T) {
 		var holders policyHolders
 		ns := naming.NamespaceName{Tenant: "acme", Namespace: "shop"}
 		holders.add(ns, &entryformat.Metadata{PartitionKey: []byte(c.key), NumMessages: c.messages})
-		asked := those(all, func(local string) bool {
+		asked := filter(all, func(local string) bool {
 			name, err := naming.ParseTopicName("acme/shop/" + local)
 			if err != nil {
 				t.Fatal(err)

@@ -2,8 +2,9 @@ package pulsarmove
 
 import (
 	"cmp"
-	descriptors "geminga/pkg/messaging/policy"
 	"strconv"
+
+	descriptors "geminga/pkg/messaging/policy"
 )
 
 // policy is a row of policyTable.

@@ -144,7 +144,8 @@ func (p *partition) progress(names clusterNames, found *migration.Findings) Prog
 	subject, persistent := p.topic.String(), p.name.IsPersistent()
 	if p.to.exists && persistent && (!p.to.linked || p.to.replicator.stuck()) {
 		progress.Returns = false
-		found.Add(migration.Note, strings.TrimSpace("What is published on Geminga does not reach Pulsar. "+p.to.replicator.WhyIdle), subject)
+		found.Add(migration.Note, strings.TrimSpace("What is published on Geminga does not reach Pulsar. "+p.to.replicator.WhyIdle),
+			subject)
 	}
 	if slices.ContainsFunc(p.to.Publishers, isReplicator) {
 		found.Add(migration.Note, "Pulsar's replicator counts as an ordinary producer on Geminga, so messages may be stored twice. "+
@@ -255,10 +256,12 @@ func (p *partition) reportTransactions(level migration.Level, found *migration.F
 func (p *partition) reportKeys(found *migration.Findings) {
 	switch subject := p.topic.String(); {
 	case errors.Is(p.lacksKeys, errLacksKeys):
-		found.Add(migration.Gap, "Geminga lacks keys that only compaction has kept on Pulsar, and they cannot be put before the newer messages. "+
+		found.Add(migration.Gap, "Geminga lacks keys that only compaction has kept on Pulsar, and they cannot be put "+
+			"before the newer messages. "+
 			"Publish their values again; or cancel the move, delete the topic on Geminga, and copy again.", subject)
 	case p.lacksKeys != nil:
-		found.Add(migration.Gap, "It is not known whether Geminga has the keys that only compaction has kept: "+p.lacksKeys.Error()+".", subject)
+		found.Add(migration.Gap, "It is not known whether Geminga has the keys that only compaction has kept: "+
+			""+p.lacksKeys.Error()+".", subject)
 	}
 }
 
@@ -285,7 +288,7 @@ func (p *partition) reportComparison(found *migration.Findings) {
 	}
 }
 
-// explain says how much a problem matters, and what to do. retained says that Pulsar keeps acknowledged messages on purpose.
+// explain says how much a problem matters, and what to do. retained says that a retention policy keeps acknowledged messages on Pulsar.
 func explain(p verification.Problem, retained bool) (migration.Level, string) {
 	if p.Acknowledged && !retained {
 		return migration.Note, "Pulsar does not send messages that are for other clusters or come from them. " +

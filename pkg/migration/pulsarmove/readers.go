@@ -91,7 +91,7 @@ func (vf *verifier) compareRefused(ctx context.Context, parts []*partition) erro
 		}
 	}
 	for _, t := range topics {
-		refused := those(t.parts, func(p *partition) bool { return p.compared != nil && p.compared.refused })
+		refused := filter(t.parts, func(p *partition) bool { return p.compared != nil && p.compared.refused })
 		err := vf.policies.withReadersAdmitted(ctx, t, func() error { return vf.compareAll(ctx, refused) })
 		for _, p := range refused {
 			if adminclient.StatusOf(err) != 0 { // a broker without topic policies

@@ -12,7 +12,8 @@ import (
 
 // sending is a partition whose replicator has sent its entries up to one, and has the rest up to last as its backlog.
 func sending(name string, sent, last int) delay {
-	return delay{Subject: name, Reason: onTheirWay, Flow: &flow{Sent: at(7, int64(sent)), Last: at(7, int64(last)), Backlog: int64(last - sent)}}
+	return delay{Subject: name, Reason: onTheirWay, Flow: &flow{Sent: at(7, int64(sent)), Last: at(7, int64(last)),
+		Backlog: int64(last - sent)}}
 }
 
 // busy is a partition that is a moment behind its producer in one look only.

@@ -21,7 +21,7 @@ func (mo *monitor) currentStatus(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	doubtful := those(comparableIn(s.namespaces), func(p *partition) bool { return p.caughtUp && p.inDoubt() })
+	doubtful := filter(comparableIn(s.namespaces), func(p *partition) bool { return p.caughtUp && p.inDoubt() })
 	if err := mo.verifier.compareAll(ctx, doubtful); err != nil {
 		return Status{}, err
 	}
@@ -39,21 +39,21 @@ func (mo *monitor) surveyMove(ctx context.Context) (*survey, error) {
 	if !slices.ContainsFunc(s.namespaces, func(ns *namespace) bool { return ns.state.underWay() }) {
 		return nil, migration.ErrNoMove
 	}
-	return s, mo.lookAgain(ctx, s)
+	return s, mo.recheck(ctx, s)
 }
 
-// lookAgain tells a replicator that keeps up with its producers, and may never have an empty backlog, from one that is behind.
+// recheck tells a replicator that keeps up with its producers, and may never have an empty backlog, from one that is behind.
 // Then it checks the compacted topics.
-func (mo *monitor) lookAgain(ctx context.Context, s *survey) error {
+func (mo *monitor) recheck(ctx context.Context, s *survey) error {
 	isBehind := func(p *partition) bool { return !p.caughtUp && p.topic.namespace.state == linked }
-	if behind := those(partitionsOf(s.namespaces...), isBehind); len(behind) > 0 {
+	if behind := filter(partitionsOf(s.namespaces...), isBehind); len(behind) > 0 {
 		if err := mo.pause(ctx); err != nil {
 			return err
 		}
-		if err := mo.surveyor.lookAt(ctx, behind); err != nil {
+		if err := mo.surveyor.refresh(ctx, behind); err != nil {
 			return err
 		}
-		if err := mo.surveyor.findTransactions(ctx, those(behind, isBehind)); err != nil {
+		if err := mo.surveyor.findTransactions(ctx, filter(behind, isBehind)); err != nil {
 			return err
 		}
 	}

@@ -81,9 +81,9 @@ func (p *partition) carryOf(subscription string) (_ adminclient.Carry, needed bo
 	return carry, carry.Rewind || !moved && p.to.internal.Entries > 0 && (!existed || to.Backlog > 0)
 }
 
-// endMoves makes Geminga forget what it has noted of partitions.
+// endMoves makes Geminga forget what it has recorded about the migration of partitions.
 func (fi *finisher) endMoves(ctx context.Context, parts []*partition) error {
-	noted := those(parts, func(p *partition) bool { return p.to.replicator.Move != nil })
+	noted := filter(parts, func(p *partition) bool { return p.to.replicator.Move != nil })
 	return each(ctx, fi.activity, "Releasing partitions", noted, func(ctx context.Context, p *partition) error {
 		return fi.geminga.failed(p.name, unlessNoRoute(fi.geminga.EndMove(ctx, p.name, fi.pulsar.name)))
 	})

@@ -64,9 +64,9 @@ func (sv *surveyor) survey(ctx context.Context, which selection) (*survey, error
 		ns.topics = slices.DeleteFunc(ns.topics, func(t *topic) bool { return t.Partitions == absent })
 	}
 	if which.onlyGeminga {
-		return s, each(ctx, sv.activity, "Reading partitions", partitionsOf(s.namespaces...), sv.lookAtGeminga)
+		return s, each(ctx, sv.activity, "Reading partitions", partitionsOf(s.namespaces...), sv.refreshGeminga)
 	}
-	return s, sv.lookAt(ctx, partitionsOf(s.namespaces...))
+	return s, sv.refresh(ctx, partitionsOf(s.namespaces...))
 }
 
 // tolerates reports an error that a broker has with one topic, and after which the others can still be read.
@@ -75,7 +75,7 @@ func (ns *namespace) tolerates(err error) bool {
 	return ns.lenient && (status == http.StatusInternalServerError || status == http.StatusPreconditionFailed)
 }
 
-// eachTopic is each for reading.
+// eachTopic is each for reading topics. A lenient namespace notes a topic that cannot be read, and goes on.
 func eachTopic(ctx context.Context, activity *migration.Activity, what string, topics []*topic, read func(context.Context, *topic) error) error {
 	return each(ctx, activity, what, topics, func(ctx context.Context, t *topic) error {
 		err := read(ctx, t)
@@ -102,7 +102,7 @@ func (sv *surveyor) chosen(ctx context.Context) (names []string, _ error) {
 		if err != nil {
 			return nil, sv.pulsar.failed("tenant "+tenant, err)
 		}
-		names = append(names, those(all, func(name string) bool {
+		names = append(names, filter(all, func(name string) bool {
 			return covers(sv.opts.Only, name) && !slices.Contains([]string{"pulsar/system", "public/functions", JournalNamespace}, name)
 		})...)
 	}
@@ -167,10 +167,10 @@ func (sv *surveyor) readPartitions(ctx context.Context, t *topic) (err error) {
 	return nil
 }
 
-// lookAt reads both sides of partitions.
-func (sv *surveyor) lookAt(ctx context.Context, parts []*partition) error {
+// refresh reads both sides of partitions.
+func (sv *surveyor) refresh(ctx context.Context, parts []*partition) error {
 	return each(ctx, sv.activity, "Reading partitions", parts, func(ctx context.Context, p *partition) error {
-		err := sv.lookAtBoth(ctx, p)
+		err := sv.refreshBoth(ctx, p)
 		if p.topic.namespace.tolerates(err) {
 			p.unreadable = err
 			return nil
@@ -179,27 +179,27 @@ func (sv *surveyor) lookAt(ctx context.Context, parts []*partition) error {
 	})
 }
 
-// lookAtBoth reads Pulsar first, so Geminga's view has all that Pulsar's counts as sent.
-func (sv *surveyor) lookAtBoth(ctx context.Context, p *partition) error {
-	now, err := sv.pulsar.look(ctx, p.name, sv.geminga)
+// refreshBoth reads Pulsar first, so Geminga's view has all that Pulsar's counts as sent.
+func (sv *surveyor) refreshBoth(ctx context.Context, p *partition) error {
+	now, err := sv.pulsar.readView(ctx, p.name, sv.geminga)
 	if err != nil {
 		return err
 	}
 	p.setSource(now)
-	return sv.lookAtGeminga(ctx, p)
+	return sv.refreshGeminga(ctx, p)
 }
 
-func (sv *surveyor) lookAtGeminga(ctx context.Context, p *partition) (err error) {
+func (sv *surveyor) refreshGeminga(ctx context.Context, p *partition) (err error) {
 	if p.mayBeOnGeminga() {
-		p.to, err = sv.geminga.look(ctx, p.name, sv.pulsar)
+		p.to, err = sv.geminga.readView(ctx, p.name, sv.pulsar)
 	}
 	return err
 }
 
-// awaitAll looks at partitions until pending gives no reason for any. If it waits for a replicator, it also gives its flow.
+// awaitAll polls partitions until pending gives no reason for any. If it waits for a replicator, it also gives its flow.
 func (sv *surveyor) awaitAll(ctx context.Context, parts []*partition, pending func(*partition) (reason string, _ *flow)) error {
 	return sv.await(ctx, func() (delays []delay, _ error) {
-		if err := sv.lookAt(ctx, parts); err != nil {
+		if err := sv.refresh(ctx, parts); err != nil {
 			return nil, err
 		}
 		var left []*partition

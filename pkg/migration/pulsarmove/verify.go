@@ -50,7 +50,7 @@ type compared struct {
 	err      error
 	refused  bool // err is a policy's refusal of a reader
 	heldBack bool // a transaction on Geminga has kept the reader from entries that may be those which seem to be missing
-	retained bool // Pulsar keeps acknowledged messages on purpose
+	retained bool // a retention policy keeps acknowledged messages on Pulsar
 }
 
 // verifier compares the logs of both clusters.
@@ -73,7 +73,7 @@ func (vf *verifier) verify(ctx context.Context, parts []*partition) error {
 
 // comparableIn returns the partitions that both sides should have. Of the others a status says what they wait for.
 func comparableIn(namespaces []*namespace) []*partition {
-	return those(partitionsOf(namespaces...), func(p *partition) bool {
+	return filter(partitionsOf(namespaces...), func(p *partition) bool {
 		return p.topic.namespace.state == linked && p.name.IsPersistent() && p.from.exists && p.mayBeOnGeminga()
 	})
 }
@@ -86,7 +86,7 @@ func reportOf(s *survey, names clusterNames) Report {
 	}
 	for _, ns := range s.namespaces {
 		n := Compared{Name: ns.String()}
-		for _, p := range those(partitionsOf(ns), func(p *partition) bool { return p.compared != nil }) {
+		for _, p := range filter(partitionsOf(ns), func(p *partition) bool { return p.compared != nil }) {
 			n.add(p)
 			r.Total.add(p)
 			for _, problem := range p.compared.Problems {
@@ -113,7 +113,7 @@ func (vf *verifier) compareAll(ctx context.Context, parts []*partition) error {
 	}
 	done := vf.activity.Begin("Comparing entries", total)
 	var unreachable atomic.Pointer[compared] // so that a thousand partitions do not each wait for it
-	return atOnce(ctx, parts, func(ctx context.Context, p *partition) error {
+	return inParallel(ctx, parts, func(ctx context.Context, p *partition) error {
 		p.compared = unreachable.Load()
 		if p.compared != nil {
 			return nil
@@ -131,11 +131,11 @@ func (vf *verifier) compareAll(ctx context.Context, parts []*partition) error {
 
 // compare reads Geminga's positions before Pulsar's, so that a copy which runs meanwhile cannot put them ahead.
 func (vf *verifier) compare(ctx context.Context, p *partition, c *compared, done *atomic.Int64) error {
-	to, err := vf.geminga.look(ctx, p.name, vf.pulsar)
+	to, err := vf.geminga.readView(ctx, p.name, vf.pulsar)
 	if err != nil {
 		return err
 	}
-	from, err := vf.pulsar.look(ctx, p.name, vf.geminga)
+	from, err := vf.pulsar.readView(ctx, p.name, vf.geminga)
 	if err != nil || from.internal.Entries == 0 && !from.compacted() {
 		c.last = from.internal.Last
 		return err
@@ -161,7 +161,7 @@ func (vf *verifier) compare(ctx context.Context, p *partition, c *compared, done
 	if !run.Through.Before(from.internal.Last) {
 		c.last = from.internal.Last
 	}
-	return vf.weigh(ctx, p.name, c)
+	return vf.assess(ctx, p.name, c)
 }
 
 // comparisonOf takes the views of both sides.
@@ -221,8 +221,8 @@ func (vf *verifier) run(
 	return c.Run(ctx)
 }
 
-// weigh asks for what decides how much the problems matter.
-func (vf *verifier) weigh(ctx context.Context, name naming.TopicName, c *compared) error {
+// assess asks for what decides how much the problems matter.
+func (vf *verifier) assess(ctx context.Context, name naming.TopicName, c *compared) error {
 	if slices.ContainsFunc(c.Problems, func(p verification.Problem) bool { return p.Kind == verification.Missing }) {
 		open, err := vf.geminga.transactionsIn(ctx, name)
 		if err != nil {
