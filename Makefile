@@ -315,6 +315,9 @@ campaign.migration: build ## move a real Pulsar by docs/operating/migrating-from
 campaign.kafka-migration: build ## move a real Kafka with a Flink job, and time the copy beside MirrorMaker 2; needs Maven and Java
 	$(INTEGRATION) -timeout 60m -v -run '^TestRealKafka$$' ./migration/kafka -bin ../../../$(BIN) -kafka.version 4.3.1 $(ARGS)
 
+campaign.kafka-sources: build ## move and roll back two Kafkas on ZooKeeper and one of three brokers, under load; needs Maven and Java 17
+	$(INTEGRATION) -timeout 60m -v -run '^TestSources$$' ./migration/kafka -bin ../../../$(BIN) -kafka.sources . $(ARGS)
+
 campaign.functions: build ## functions and a sink on Pulsar's own worker, with TLS, tokens and kills; needs Maven and Java 21
 	$(INTEGRATION) -timeout 30m -v ./functions -bin ../../$(BIN) -functions.pulsar 5.0.1 $(ARGS)
 

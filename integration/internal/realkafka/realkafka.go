@@ -1,4 +1,4 @@
-// Package realkafka runs one node of Apache Kafka from Maven's jars. It needs mvn and Java 17.
+// Package realkafka runs Apache Kafka from Maven's jars. It needs mvn and Java 17.
 package realkafka
 
 import (
@@ -23,6 +23,8 @@ func Classpath(ctx context.Context, cache, version string) (string, error) {
 	return maven.Classpath(ctx, filepath.Join(cache, "kafka-mirror-"+version), pom, "-Dkafka.version="+version)
 }
 
+const clusterID = "Z2VtaW5nYS1taWdyYXRlcw" // any 16 bytes
+
 // Options describe a node.
 type Options struct {
 	Classpath, Dir string
@@ -45,7 +47,6 @@ func Start(ctx context.Context, o Options) (*harness.Proc, error) {
 	if err := cmp.Or(err, os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600)); err != nil {
 		return nil, err
 	}
-	const clusterID = "Z2VtaW5nYS1taWdyYXRlcw" // any 16 bytes
 	format := []string{
 		"-XX:TieredStopAtLevel=1", "-cp", o.Classpath, "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", file,
 	}

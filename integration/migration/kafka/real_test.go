@@ -42,17 +42,20 @@ var (
 // TestMain fetches the Java programs, and then runs them in a network of their own.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if *version == "" {
+	if *version == "" && *sources == "" {
 		os.Exit(m.Run())
 	}
 	ctx := context.Background()
 	var kafkaErr, flinkErr error
-	kafkaJars, kafkaErr = realkafka.Classpath(ctx, *testkit.BinDir, *version)
-	flinkJars, flinkErr = maven.Classpath(ctx, filepath.Join(*testkit.BinDir, "flink"), flinkPOM)
+	if *version != "" {
+		kafkaJars, kafkaErr = realkafka.Classpath(ctx, *testkit.BinDir, *version)
+		flinkJars, flinkErr = maven.Classpath(ctx, filepath.Join(*testkit.BinDir, "flink"), flinkPOM)
+	}
+	sourcesErr := fetchSources(ctx)
 	if netns.Enter() {
 		os.Exit(m.Run())
 	}
-	err := cmp.Or(kafkaErr, flinkErr)
+	err := cmp.Or(kafkaErr, flinkErr, sourcesErr)
 	if err == nil {
 		err = netns.Rerun(ctx, os.Args[1:])
 	}

@@ -42,7 +42,8 @@ func (s *side) rules() string {
 			lines = append(lines, fmt.Sprint(acl))
 		}
 	}
-	for _, q := range testkit.Must[kadm.DescribedClientQuotas](s.t)(s.DescribeClientQuotas(s.ctx(), false, nil)) {
+	quotas, _ := s.DescribeClientQuotas(s.ctx(), false, nil) // Kafka before 2.6 lacks the request
+	for _, q := range quotas {
 		for _, part := range q.Entity {
 			for _, value := range q.Values {
 				lines = append(lines, fmt.Sprint(part, value))

@@ -2,8 +2,10 @@ package kafka
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 
 	"geminga/integration/internal/testkit"
@@ -69,4 +71,28 @@ func (p pair) oneIDIsTwoSchemas() {
 	}
 	p.migrate("plan --exclude '*'", 6, "another schema under this version or id")
 	p.migrate("plan --exclude '*' --skip schemas", 0)
+}
+
+// planTriesEachSchema reads a registry with a schema that is too large, and one whose reference is gone.
+func (p pair) planTriesEachSchema() {
+	const all = `[
+		{"subject": "good", "version": 1, "id": 101, "schema": "{\"type\": \"fixed\", \"name\": \"F\", \"size\": 1}"},
+		{"subject": "refers", "version": 1, "id": 102, "schema": "[\"F\"]", "references": [{"name": "F", "subject": "good", "version": 1}]},
+		{"subject": "huge", "version": 1, "id": 103, "schema": "%s"},
+		{"subject": "lost", "version": 1, "id": 104, "schema": "[\"F\", \"G\"]",
+			"references": [{"name": "F", "subject": "good", "version": 1}, {"name": "G", "subject": "gone", "version": 1}]}]`
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/config":
+			fmt.Fprint(w, "{}")
+		case "/schemas":
+			fmt.Fprintf(w, all, strings.Repeat("x", 1<<20+1))
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer registry.Close()
+	p.migrate("plan --exclude '*' --from-registry "+registry.URL, 0, "would refuse a schema. (huge version 1: ",
+		"may refuse it. (lost version 1: it refers to gone version 1, which does not exist)")
+	p.fresh.ask(404, "GET /subjects/good/versions", nil)
 }

@@ -21,6 +21,8 @@ type services struct {
 	sent     map[place]string            // what readers are owed, by the offset in its receipt
 	got      map[string]map[place]string // by group
 	again    int
+	owed     []string                  // the values of sent
+	values   map[string]map[string]int // by group, how often it has got each value; nil: not counted
 	payments struct{ count, sum int64 }
 	longest  time.Duration // that a producer has waited
 }
@@ -74,6 +76,7 @@ func (s *services) owe(records []*kgo.Record) {
 	defer s.Unlock()
 	for _, r := range records {
 		s.sent[placeOf(r)] += string(r.Value) // so that an offset which is given out twice matches no record
+		s.owed = append(s.owed, string(r.Value))
 		if n, _ := strconv.ParseInt(string(r.Value), 10, 64); r.Topic == "payments" {
 			s.payments.count++
 			s.payments.sum += n
@@ -129,6 +132,9 @@ func (s *services) startGroups(on *side, reset kgo.Offset) (stops []func()) {
 					s.again++
 				}
 				got[placeOf(r)] = string(r.Value)
+				if s.values != nil {
+					s.values[group][string(r.Value)]++
+				}
 			}
 			s.Unlock()
 			return c.CommitUncommittedOffsets(ctx)

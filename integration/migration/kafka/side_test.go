@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"geminga/integration/internal/harness"
@@ -25,11 +27,12 @@ type side struct {
 	t        *testing.T
 	brokers  string
 	registry string // its URL, if it has one
+	replicas int16
 	*kadm.Client
 }
 
 func newSide(t *testing.T, brokers string) *side {
-	s := &side{t: t, brokers: brokers}
+	s := &side{t: t, brokers: brokers, replicas: 1}
 	s.Client = kadm.NewClient(s.client())
 	return s
 }
@@ -78,7 +81,13 @@ func (s *side) create(topic string, partitions int32, configs ...string) {
 		name, value, _ := strings.Cut(pair, "=")
 		values[name] = &value
 	}
-	testkit.Must[kadm.CreateTopicResponse](s.t)(s.CreateTopic(s.ctx(), partitions, 1, values, topic))
+	testkit.AwaitTrue(s.t, "the topic is created", func() bool { // ZooKeeper deletes an earlier one in the background
+		_, err := s.CreateTopic(s.ctx(), partitions, s.replicas, values, topic)
+		if !errors.Is(err, kerr.TopicAlreadyExists) {
+			testkit.AllSucceed(s.t, err)
+		}
+		return err == nil
+	})
 }
 
 func (s *side) configure(topic, name, value string) {

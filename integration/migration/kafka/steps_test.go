@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -10,18 +11,30 @@ import (
 	"geminga/integration/internal/testkit"
 )
 
-// pair is a move from one Geminga to another.
+// pair is a move to a Geminga from another Geminga, or from a Kafka.
 type pair struct {
 	t          *testing.T
 	dir        string
 	old, fresh *side
 }
 
+func newPair(t *testing.T, old, fresh *side) pair {
+	p := pair{t, t.TempDir(), old, fresh}
+	save(t, p.dir, "old.properties", "\uFEFFbootstrap.servers = "+old.brokers+"\r", "schema.registry.url="+old.registry+"\r")
+	return p
+}
+
+func (p pair) command(args string) *exec.Cmd {
+	if p.old.registry != "" {
+		args = "--to-registry " + p.fresh.registry + " " + args
+	}
+	return shell(p.t, p.dir, "geminga migrate --from old.properties --to kafka://"+p.fresh.brokers+" --pause 50ms --streams 2 "+args)
+}
+
 // migrate checks a command's exit code, and that its output has some words.
 func (p pair) migrate(args string, code int, words ...string) {
 	p.t.Helper()
-	cmd := shell(p.t, p.dir, "geminga migrate --from old.properties --to kafka://"+p.fresh.brokers+" --to-registry "+p.fresh.registry+
-		" --pause 50ms --streams 2 "+args)
+	cmd := p.command(args)
 	out, _ := cmd.CombinedOutput()
 	for _, word := range append(words, "") {
 		if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), word) {
@@ -31,10 +44,10 @@ func (p pair) migrate(args string, code int, words ...string) {
 }
 
 func TestSteps(t *testing.T) {
+	t.Parallel()
 	old, _ := startGeminga(t)
 	fresh, broker := startGeminga(t)
-	p := pair{t, t.TempDir(), old, fresh}
-	save(t, p.dir, "old.properties", "\uFEFFbootstrap.servers = "+old.brokers+"\r", "schema.registry.url="+old.registry+"\r")
+	p := newPair(t, old, fresh)
 	old.setSchemas()
 	old.setRules()
 
@@ -79,6 +92,7 @@ func TestSteps(t *testing.T) {
 	p.retentionOvertakesTheCopy()
 	p.aProducerStaysBehind()
 	p.aTopicIsMadeAgain()
+	p.planTriesEachSchema()
 	p.oneIDIsTwoSchemas()
 }
 
@@ -119,6 +133,6 @@ func (p pair) aTopicIsMadeAgain() {
 	testkit.Must[kadm.DeleteTopicResponse](p.t)(p.old.DeleteTopic(p.old.ctx(), "again"))
 	p.old.create("again", 1)
 	p.migrate("copy again", 6, "an earlier one")
-	p.migrate("finish --yes --force --from-registry "+p.old.registry+" --from kafka://"+freeAddr(p.t), 0, "1 topic")
+	p.migrate("finish --yes --force again --from-registry "+p.old.registry+" --from kafka://"+freeAddr(p.t), 0, "1 topic")
 	p.fresh.write(numbered("again", 0, 1)...)
 }

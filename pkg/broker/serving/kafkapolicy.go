@@ -27,9 +27,7 @@ func (tp *topicPolicies) setKafkaOptions(o *topic.Options, p *policy.Policies) {
 	}
 	if mark, moving := markOf(p); moving {
 		o.CompactionDelay = math.MaxInt64
-		if mark.Copying() {
-			o.ImportsFrom = mark.Source
-		}
+		o.ImportsFrom = mark.ImportSource()
 		return
 	}
 	if k.KeysExpire && p.Retention != nil && tp.topics.MayDelete() {

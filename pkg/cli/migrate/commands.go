@@ -59,11 +59,16 @@ func Command(s *session.Session) *cobra.Command {
 		Args: cobra.ArbitraryArgs, ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	s.Destructive(switchTopics).Flags().BoolVar(&m.force, "force", false, "do it even if groups still have members on Kafka")
+	rollback := &cobra.Command{
+		Use: "rollback [TOPIC...]", Short: "From Kafka: stop the producers here, and return the new records and offsets to Kafka",
+		Args: cobra.ArbitraryArgs, ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	s.Destructive(rollback).Flags().BoolVar(&m.force, "force", false, "do it even if groups still have members on Geminga")
 	for _, cmd := range []*cobra.Command{finish, cancel} {
 		s.Destructive(cmd).Flags().BoolVar(&m.force, "force", false,
 			"do it even if clients are connected, or messages are still in transit")
 	}
-	for _, cmd := range []*cobra.Command{copyAll, status, switchTopics, finish} {
+	for _, cmd := range []*cobra.Command{copyAll, status, switchTopics, finish, rollback} {
 		cmd.Flags().BoolVar(&m.acceptGaps, "accept-gaps", false, "treat the migration as safe even though Geminga may lack messages")
 	}
 	k := &kafkaMove{move: m}
@@ -71,10 +76,11 @@ func Command(s *session.Session) *cobra.Command {
 		plan: k.plan, copyAll: k.copy, status: k.status, verify: k.verify, switchTopics: k.switchTopics, finish: k.finish,
 		cancel: k.cancel,
 	} {
-		k.serve(cmd, run)
+		k.serve(cmd, run, explainKafka)
 	}
+	k.serve(rollback, k.rollback, explainRollback)
 	group := session.Group("migrate", "Move from a running Pulsar or Kafka, with messages and consumers' positions",
-		plan, copyAll, status, verify, switchTopics, finish, cancel)
+		plan, copyAll, status, verify, switchTopics, finish, cancel, rollback)
 	group.Long = "Moves a running Pulsar or Kafka to this cluster while its clients run. The arguments choose Pulsar's\n" +
 		"tenants and namespaces, or patterns of Kafka's topics.\nEach command can be interrupted and repeated, and needs a superuser."
 	group.Example = "  geminga migrate plan --from http://pulsar:8080\n" +

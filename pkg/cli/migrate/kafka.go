@@ -61,8 +61,8 @@ func isKafka(name string) bool {
 	return p["bootstrap.servers"] != "" || strings.HasSuffix(name, ".properties") && p != nil && p["webserviceurl"] == ""
 }
 
-// serve makes a command call run if its source is a Kafka.
-func (m *kafkaMove) serve(cmd *cobra.Command, run func(context.Context) error) {
+// serve makes a command call run if its source is a Kafka. explain adds an exit code and a hint to an error.
+func (m *kafkaMove) serve(cmd *cobra.Command, run func(context.Context) error, explain func(error) error) {
 	forPulsar := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		kafka, source, foreign := isKafka(m.from) || m.to != "" || forPulsar == nil, "Kafka", kafkaFlagNames
@@ -79,7 +79,7 @@ func (m *kafkaMove) serve(cmd *cobra.Command, run func(context.Context) error) {
 			return session.Invalid(err)
 		}
 		defer m.job.Close()
-		return explainKafka(run(cmd.Context()))
+		return explain(run(cmd.Context()))
 	}
 }
 
@@ -240,18 +240,21 @@ func (m *kafkaMove) confirmed(ctx context.Context, warning string, step func() (
 }
 
 func (m *kafkaMove) switchTopics(ctx context.Context) error {
-	const warning = "This ends the copy. What Kafka gets afterwards does not reach Geminga, and Kafka gets nothing from Geminga."
+	const warning = "This ends the copy. What Kafka gets afterwards does not reach Geminga. Until finish, rollback can return to Kafka."
 	return m.confirmed(ctx, warning, func() (string, error) {
 		n, err := m.job.Switch(ctx, m.force)
 		return fmt.Sprintf("Switched %s. Producers can write to Geminga.", units.Plural(n, "topic")), err
 	})
 }
 
-const endWarning = "Retention and compaction then apply on Geminga, and the copy cannot be resumed."
+const endWarning = "Retention and compaction then apply on Geminga. The copy cannot be resumed, and no rollback is possible."
 
 func (m *kafkaMove) finish(ctx context.Context) error {
 	if m.force {
-		return m.release(ctx, "Finished")
+		return m.confirmed(ctx, "Nothing is compared, and Geminga's topics take producers. "+endWarning, func() (string, error) {
+			n, err := m.job.ForceFinish(ctx)
+			return fmt.Sprintf("Finished the move of %s. Geminga keeps what was copied.", units.Plural(n, "topic")), err
+		})
 	}
 	return m.confirmed(ctx, endWarning, func() (string, error) {
 		r, err := m.job.Finish(ctx)
@@ -263,11 +266,44 @@ func (m *kafkaMove) finish(ctx context.Context) error {
 	})
 }
 
-func (m *kafkaMove) cancel(ctx context.Context) error { return m.release(ctx, "Cancelled") }
-
-func (m *kafkaMove) release(ctx context.Context, verb string) error {
-	return m.confirmed(ctx, "Nothing is compared, and Geminga's topics take producers. "+endWarning, func() (string, error) {
+func (m *kafkaMove) cancel(ctx context.Context) error {
+	warning := "This ends the copy. Consumers on Geminga get no more records, and producers there are refused."
+	if m.force {
+		warning += " Kafka does not get the records that switched topics have got since, unless you run rollback."
+	}
+	return m.confirmed(ctx, warning, func() (string, error) {
 		n, err := m.job.Cancel(ctx, m.force)
-		return fmt.Sprintf("%s the move of %s. Geminga keeps what was copied.", verb, units.Plural(n, "topic")), err
+		return fmt.Sprintf("Cancelled the move of %s. Geminga keeps what was copied, and refuses producers; copy resumes the move.",
+			units.Plural(n, "topic")), err
 	})
+}
+
+func (m *kafkaMove) rollback(ctx context.Context) error {
+	const warning = "Geminga will refuse the topics' producers. This writes records, schemas and the groups' offsets to Kafka."
+	if err := m.Confirm(ctx, func() ([]string, error) { return []string{warning}, nil }); err != nil {
+		return err
+	}
+	stop := m.busy()
+	report, err := m.job.Rollback(ctx, m.force)
+	stop()
+	if err != nil {
+		return err
+	}
+	return m.Show(report, func() { printRollback(m.Out, report) })
+}
+
+// explainRollback gives the hints that differ from those of the other commands.
+func explainRollback(err error) error {
+	switch {
+	case errors.Is(err, migration.ErrBlocked):
+		return session.Fail(session.Conflict, err, "Geminga keeps all records. Run rollback again; --accept-gaps goes on despite gaps.")
+	case errors.Is(err, migration.ErrStalled):
+		return session.Fail(session.Unreachable, err, "Run rollback again. --patience waits longer, and --force waits for no group.")
+	case errors.Is(err, migration.ErrNoMove):
+		return session.Fail(session.NotFound, err, "A rollback is possible between copy and finish.")
+	case kafkaclient.Denied(err), errors.Is(err, registrycopy.ErrDenied):
+		return session.Fail(session.Denied, err, "On Kafka, a rollback needs Write on the topics, Read on the groups, and the right to "+
+			"import schemas. A denial for User:* applies to it too.")
+	}
+	return explainKafka(err)
 }

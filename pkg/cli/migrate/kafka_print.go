@@ -66,3 +66,14 @@ func printKafkaReport(out *terminal.Stream, r kafkamove.Report, took time.Durati
 func kafkaVerdict(r kafkamove.Report) string {
 	return fmt.Sprintf("Compared %s: Geminga has each at its offset.", units.Plural(r.Records, "record"))
 }
+
+func printRollback(out *terminal.Stream, r kafkamove.RollbackReport) {
+	if r.Topics == 0 {
+		out.Line("The topics are rolled back already.")
+		return
+	}
+	out.Line("Rolled back %s. Kafka has the %s written since the switch, %s, and new offsets for %s.", units.Plural(r.Topics, "topic"),
+		units.Plural(r.Records, "record"), units.Plural(r.Schemas, "new schema"), units.Plural(r.Groups, "group"))
+	out.Line("Start the clients with Kafka's address. Geminga keeps its copy, and refuses producers.")
+	printFindings(out, r.Findings)
+}

@@ -87,6 +87,7 @@ var codeTable = []struct {
 	{topic.ErrImporting, codeStorageError},
 	{topic.ErrOwnMessages, codePolicyViolation},
 	{errOnlyCompacted, codePolicyViolation},
+	{errRollingBack, codePolicyViolation},
 	{topic.ErrQuotaRefuses, codePolicyViolation},
 	{naming.ErrScalable, codeInvalidTopic},
 	{refusal.ErrTerminated, codePolicyViolation},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
 )
@@ -49,6 +50,9 @@ var errOnlyCompacted = errors.New("records can be deleted only where cleanup.pol
 func (p *openPartition) deleteRecords(ctx context.Context, before int64) (start int64, _ error) {
 	if k := p.loaded.Policies().Kafka; k != nil && k.NeedsKeys && !k.KeysExpire {
 		return 0, errOnlyCompacted
+	}
+	if p.mark().Closed == kafkaimport.Stopped {
+		return 0, errRollingBack
 	}
 	return jobs.Await(ctx, "delete records", func(done func(int64, error)) {
 		p.loaded.Exec.PostFunc(func() { p.loaded.Topic.Kafka().DeleteRecords(before, done) })

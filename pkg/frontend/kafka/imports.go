@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -90,11 +91,15 @@ func (f *Frontend) checkStretch(encoded []byte) (kafkaimport.Checked, error) {
 
 // imports reports that the partition is still being copied. A consumer beyond its end has then come from the source a moment
 // before its records, and must wait for them instead of being reset.
-func (p *openPartition) imports() bool {
-	k := p.loaded.Policies().Kafka
-	if k == nil {
-		return false
+func (p *openPartition) imports() bool { return p.mark().ImportSource() != "" }
+
+// mark is zero for a topic that is not being migrated.
+func (p *openPartition) mark() (m kafkaimport.Mark) {
+	if k := p.loaded.Policies().Kafka; k != nil {
+		m, _ = kafkaimport.ParseMark(k.Configs[kafkaimport.Config])
 	}
-	mark, _ := kafkaimport.ParseMark(k.Configs[kafkaimport.Config])
-	return mark.Copying()
+	return m
 }
+
+// errRollingBack protects a rollback, which resumes by counting the records that Kafka has.
+var errRollingBack = errors.New("no records can be deleted while the topic is being rolled back to Kafka")

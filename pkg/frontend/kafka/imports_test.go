@@ -72,6 +72,26 @@ func TestOnlyTheCopyWritesUntilTheSwitch(t *testing.T) {
 	expect(t, "the records", listed(t, fetch(c, "t", 0).RecordBatches), " 3=v3 4=v4 7=v7 10=v10 20=own")
 }
 
+func TestAClosedTopicTakesNothing(t *testing.T) {
+	r := start(t)
+	c := r.dial()
+	expect(t, "create", createBy(c, creation("t", 1, "geminga.migration=switched:0:old/t")), 0)
+	expect(t, "a producer", produce(c, "t", batchOf("own")).ErrorCode, 0)
+	for _, closure := range []kafkaimport.Closure{kafkaimport.Stopped, kafkaimport.RolledBack, kafkaimport.Cancelled} {
+		mark := kafkaimport.Mark{Source: "old/t", Closed: closure, Ends: 7}
+		parsed, _ := kafkaimport.ParseMark(mark.String())
+		expect(t, "the parsed mark", parsed, mark)
+		expect(t, "close", changeConfigs(c, "t", false, "set geminga.migration="+mark.String()), 0)
+		s := stretchOf(1, 2, 1)
+		s.Source = mark.ImportSource()
+		expect(t, "the end", imported(t, c, s), 1)
+		expect(t, "a stretch of the copy", sendStretch(c, stretchOf(1, 2, 1)).ErrorCode, 6)
+		expect(t, "Kafka's producer", produce(r.dial(), "t", batchOf("late")).ErrorCode, 56)
+		expect(t, "Pulsar's producer", brokertest.Connect(t, r.Broker).Refusal(partitionName), pulsarpb.ServerError_NotAllowedError)
+	}
+	expect(t, "the records", listed(t, fetch(c, "t", 0).RecordBatches), " 0=own")
+}
+
 func TestACopyKeepsEverythingUntilItsMoveEnds(t *testing.T) {
 	r := start(t, func(o *brokertest.Options) {
 		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime = 1, time.Nanosecond

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -69,7 +70,10 @@ type Quota struct {
 }
 
 // String is the same for equal quotas.
-func (q Quota) String() string {
+func (q Quota) String() string { return fmt.Sprintf("%s=%v", q.Name(), q.Value) }
+
+// Name is the entity and the key.
+func (q Quota) Name() string {
 	var b strings.Builder
 	for _, e := range q.Entity {
 		if e.Name == nil {
@@ -78,12 +82,43 @@ func (q Quota) String() string {
 			fmt.Fprintf(&b, "%s %q ", e.Type, *e.Name)
 		}
 	}
-	return fmt.Sprintf("%s%s=%v", b.String(), q.Key, q.Value)
+	return b.String() + q.Key
+}
+
+// MayWrite returns an error if the client may not produce to the topics, or commit offsets for the groups. A cluster that does
+// not report a client's permissions passes.
+func (c *Client) MayWrite(ctx context.Context, topics, groups []string) error {
+	lacks := func(allowed []kadm.ACLOperation, op kadm.ACLOperation) bool {
+		return len(allowed) > 0 && !slices.Contains(allowed, op) && !slices.Contains(allowed, kadm.OpAll)
+	}
+	for some := range slices.Chunk(topics, perRequest) {
+		m, err := c.admin.Metadata(kadm.WithAuthorizedOps(ctx), some...)
+		if err != nil {
+			return c.failed("Metadata", err)
+		}
+		for _, t := range m.Topics.Sorted() {
+			if lacks(t.AuthorizedOperations, kadm.OpWrite) {
+				return c.refused("Write to the topic "+t.Topic, kerr.TopicAuthorizationFailed.Code, nil)
+			}
+		}
+	}
+	for some := range slices.Chunk(groups, perRequest) {
+		described, err := c.admin.DescribeGroups(ctx, some...)
+		if err != nil {
+			return c.failed("DescribeGroups", err)
+		}
+		for _, g := range described.Sorted() {
+			if lacks(g.AuthorizedOperations, kadm.OpRead) {
+				return c.refused("Read of the group "+g.Group, kerr.GroupAuthorizationFailed.Code, nil)
+			}
+		}
+	}
+	return nil
 }
 
 // Serves reports whether the cluster knows a request.
 func (c *Client) Serves(ctx context.Context, key kmsg.Key) (bool, error) {
-	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "geminga-migrate", ClientSoftwareVersion: "1"}
+	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: clientID, ClientSoftwareVersion: "1"}
 	resp, err := ask[*kmsg.ApiVersionsResponse](ctx, c, c.conns, req)
 	if err != nil {
 		return false, err

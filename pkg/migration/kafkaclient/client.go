@@ -12,21 +12,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/kafkalog/kafkaimport"
 )
 
 // ErrUnreachable says that a request has got no answer.
 var ErrUnreachable = errors.New("no answer")
 
+const clientID = "geminga-migrate"
+
 // lastByName is the last version of OffsetFetch and OffsetCommit that needs neither topic ids nor a member.
 const lastByName = 8
 
-// Client has connections of its own. Offsets, Fetch and Import are for one goroutine at a time.
+// Client has connections of its own. Offsets, Fetch, Import and Produce are for one goroutine at a time.
 type Client struct {
 	name    string // of the cluster, for errors
 	conns   *kgo.Client
 	admin   *kadm.Client
 	leaders map[string][]int32 // by topic; one is forgotten after an error
+
+	compressors map[kafkabatch.Codec]kgo.Compressor
 }
 
 // New connects to nothing yet. The caller closes the client.
@@ -36,7 +41,7 @@ func New(name string, c Config) (*Client, error) {
 	versions.SetMaxKeyVersion(int16(kmsg.OffsetFetch), lastByName)
 	versions.SetMaxKeyVersion(int16(kmsg.OffsetCommit), lastByName)
 	options := []kgo.Opt{
-		kgo.SeedBrokers(c.Brokers...), kgo.ClientID("geminga-migrate"), kgo.MaxVersions(versions), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(c.Brokers...), kgo.ClientID(clientID), kgo.MaxVersions(versions), kgo.DisableClientMetrics(),
 		kgo.RequestRetries(2 + len(c.Brokers)), kgo.RequestTimeoutOverhead(time.Minute), kgo.ConnIdleTimeout(time.Minute),
 		kgo.MetadataMinAge(10 * time.Millisecond), // the least allowed; kadm answers from the cache for this long
 	}
@@ -50,7 +55,10 @@ func New(name string, c Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return &Client{name: name, conns: conns, admin: kadm.NewClient(conns), leaders: map[string][]int32{}}, nil
+	return &Client{
+		name: name, conns: conns, admin: kadm.NewClient(conns),
+		leaders: map[string][]int32{}, compressors: map[kafkabatch.Codec]kgo.Compressor{},
+	}, nil
 }
 
 // Close ends the connections.

@@ -92,3 +92,45 @@ func (c *Client) Commit(ctx context.Context, group string, offsets Offsets) erro
 	}
 	return c.failed("the offsets of "+group, c.admin.CommitAllOffsets(ctx, group, all))
 }
+
+// Subscriptions returns the topics that the members of some groups subscribe to or are assigned, by group.
+func (c *Client) Subscriptions(ctx context.Context, groups map[string]Group) (map[string][]string, error) {
+	var classic, consumer []string
+	for id, g := range groups {
+		switch g.Type {
+		case "", "classic":
+			classic = append(classic, id)
+		case "consumer":
+			consumer = append(consumer, id)
+		}
+	}
+	topics := map[string][]string{}
+	for some := range slices.Chunk(classic, perRequest) {
+		described, err := c.admin.DescribeGroups(ctx, some...)
+		for id, g := range described {
+			err = cmp.Or(err, unlessGone(g.Err))
+			topics[id] = append(g.JoinTopics(), g.AssignedPartitions().Topics()...)
+		}
+		if err != nil {
+			return nil, c.failed("DescribeGroups", err)
+		}
+	}
+	for some := range slices.Chunk(consumer, perRequest) {
+		described, err := c.admin.DescribeConsumerGroups(ctx, some...)
+		for id, g := range described {
+			err = cmp.Or(err, unlessGone(g.Err))
+			topics[id] = append(g.SubscribedTopics(), g.TargetPartitions().Topics()...)
+		}
+		if err != nil {
+			return nil, c.failed("ConsumerGroupDescribe", err)
+		}
+	}
+	return topics, nil
+}
+
+func unlessGone(err error) error {
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return nil
+	}
+	return err
+}

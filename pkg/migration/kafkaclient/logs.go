@@ -150,8 +150,9 @@ func (c *Client) Offsets(ctx context.Context, bound Bound, parts ...Partition) (
 // Position is where a Fetch reads.
 type Position struct {
 	Partition
-	TopicID [16]byte
-	Offset  int64
+	TopicID  [16]byte // zero: the cluster has no topic ids
+	Offset   int64
+	MaxBytes int32 // 0: as much as fits
 }
 
 // Fetched is what a partition has from a Position on, before its last stable offset. The first batch may begin earlier.
@@ -173,7 +174,11 @@ func (c *Client) Fetch(ctx context.Context, wait time.Duration, from ...Position
 		groups, placeOf := byTopic(parts, places)
 		req := fetchRequest(from, groups)
 		req.MaxWaitMillis, req.MaxBytes = int32(wait.Milliseconds()), int32(FetchBytes*int64(len(places))/int64(len(from)))
-		resp, err := ask[*kmsg.FetchResponse](ctx, c, leader, req)
+		var sent kmsg.Request = req
+		if _, lacksID := names[[16]byte{}]; lacksID {
+			sent = fetchByName{req}
+		}
+		resp, err := ask[*kmsg.FetchResponse](ctx, c, leader, sent)
 		if err != nil {
 			return err
 		}
@@ -193,13 +198,20 @@ func (c *Client) Fetch(ctx context.Context, wait time.Duration, from ...Position
 	return results
 }
 
+// fetchByName is a Fetch of a version that names topics. A Kafka whose inter.broker.protocol.version is below 2.8 offers the
+// later versions, although its topics have no ids.
+type fetchByName struct{ *kmsg.FetchRequest }
+
+func (fetchByName) MaxVersion() int16 { return 12 }
+
 func fetchRequest(from []Position, groups [][]int) *kmsg.FetchRequest {
 	req, asked := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.MinBytes, req.IsolationLevel, asked.PartitionMaxBytes = 1, readCommitted, FetchBytes/2
+	req.MinBytes, req.IsolationLevel = 1, readCommitted
 	for _, group := range groups {
 		t := kmsg.FetchRequestTopic{Topic: from[group[0]].Topic, TopicID: from[group[0]].TopicID}
 		for _, i := range group {
 			asked.Partition, asked.FetchOffset = from[i].Index, from[i].Offset
+			asked.PartitionMaxBytes = cmp.Or(from[i].MaxBytes, FetchBytes/2)
 			t.Partitions = append(t.Partitions, asked)
 		}
 		req.Topics = append(req.Topics, t)
@@ -241,7 +253,7 @@ func unpack(from Position, p *kmsg.FetchResponseTopicPartition) (Fetched, error)
 }
 
 // Import sends a stretch to each of some partitions of a Geminga, and returns their ends. It leaves out what does not fit into a
-// request, with an error that passes.
+// request, with a retryable error.
 func (c *Client) Import(ctx context.Context, parts []Partition, stretches []kafkaimport.Stretch) ([]int64, []error) {
 	ends := make([]int64, len(parts))
 	return ends, c.atLeaders(ctx, parts, func(leader kmsg.Requestor, places []int, errs []error) error {

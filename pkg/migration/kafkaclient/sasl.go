@@ -9,7 +9,9 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/aws"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -29,8 +31,11 @@ func (p Properties) sasl() (m sasl.Mechanism, _ error) {
 		m = salted.AsSha512Mechanism()
 	case "OAUTHBEARER":
 		return p.bearer()
+	case "AWS_MSK_IAM":
+		return p.mskIAM()
 	default:
-		return nil, fmt.Errorf("sasl.mechanism is %.40s: use a listener with PLAIN, SCRAM, OAUTHBEARER or client certificates", name)
+		return nil, fmt.Errorf("sasl.mechanism is %.40s: use a listener with PLAIN, SCRAM, OAUTHBEARER, AWS_MSK_IAM or client "+
+			"certificates", name)
 	}
 	if user == "" || password == "" {
 		return nil, errors.New(`sasl.jaas.config must have username="…" and password="…"`)
@@ -69,4 +74,29 @@ func (p Properties) bearer() (sasl.Mechanism, error) {
 		token, err := os.ReadFile(strings.TrimPrefix(path, "//"))
 		return oauth.Auth{Token: strings.TrimSpace(string(textfile.Clean(token))), Extensions: extensions}, err
 	}), nil
+}
+
+// mskIAM takes AWS credentials from the environment or from a profile. It reads a profile again at each login, so that temporary
+// credentials can be renewed while a copy runs.
+func (p Properties) mskIAM() (sasl.Mechanism, error) {
+	options := p.jaas()
+	if options["awsRoleArn"] != "" {
+		return nil, errors.New("awsRoleArn is not supported: name a profile with the role's credentials in awsProfileName")
+	}
+	profile := options["awsProfileName"]
+	login := func(context.Context) (aws.Auth, error) {
+		v, err := credentials.NewEnvAWS().GetWithContext(nil)
+		if profile != "" || v.AccessKeyID == "" {
+			v, err = credentials.NewFileAWSCredentials("", profile).GetWithContext(nil)
+		}
+		if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
+			err = errors.New("no key was found")
+		}
+		if err != nil {
+			return aws.Auth{}, fmt.Errorf("AWS_MSK_IAM needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or an AWS profile: %w", err)
+		}
+		return aws.Auth{AccessKey: v.AccessKeyID, SecretKey: v.SecretAccessKey, SessionToken: v.SessionToken, UserAgent: clientID}, nil
+	}
+	_, err := login(context.Background())
+	return aws.ManagedStreamingIAM(login), err
 }

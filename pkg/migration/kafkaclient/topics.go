@@ -3,10 +3,13 @@ package kafkaclient
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -99,6 +102,7 @@ type NewTopic struct {
 
 // Created is the outcome for one topic.
 type Created struct {
+	ID      [16]byte
 	Configs map[string]string // all that it has, or would have
 	Err     error
 }
@@ -121,7 +125,7 @@ func (c *Client) Create(ctx context.Context, validateOnly bool, topics ...NewTop
 			return nil, err
 		}
 		for _, t := range resp.Topics {
-			all[t.Topic] = Created{map[string]string{}, c.refused(t.Topic, t.ErrorCode, t.ErrorMessage)}
+			all[t.Topic] = Created{t.TopicID, map[string]string{}, c.refused(t.Topic, t.ErrorCode, t.ErrorMessage)}
 			for _, e := range t.Configs {
 				all[t.Topic].Configs[e.Name] = text(e.Value)
 			}
@@ -164,4 +168,23 @@ func (c *Client) Configure(ctx context.Context, changes Changes) (refused error)
 		}
 	}
 	return refused
+}
+
+// DeleteTopic succeeds if the topic does not exist.
+func (c *Client) DeleteTopic(ctx context.Context, topic string) error {
+	_, err := c.admin.DeleteTopic(ctx, topic)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil
+	}
+	return c.failed("the deletion of "+topic, err)
+}
+
+// DeleteRecords moves the starts of partitions forward.
+func (c *Client) DeleteRecords(ctx context.Context, starts map[Partition]int64) error {
+	var offsets kadm.Offsets
+	for p, start := range starts {
+		offsets.AddOffset(p.Topic, p.Index, start, -1)
+	}
+	results, err := c.admin.DeleteRecords(ctx, offsets)
+	return c.failed("DeleteRecords", cmp.Or(err, results.Error()))
 }

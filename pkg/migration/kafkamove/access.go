@@ -3,17 +3,14 @@ package kafkamove
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/migration"
 	"geminga/pkg/migration/kafkaclient"
-	"geminga/pkg/security/acl"
 )
 
 // access is about Kafka's ACLs and quotas.
@@ -21,11 +18,12 @@ type access struct {
 	acls, quotas  int
 	missingACLs   []kafkaclient.ACL
 	missingQuotas []kafkaclient.Quota
+	entries       map[string]string // for the journal, besides those of the missing ones
 }
 
 // readAccess does nothing once all topics are switched, since Geminga's own rules count from then on.
 func (j *Job) readAccess(ctx context.Context, s *survey) error {
-	if len(s.topics) > 0 && s.allSwitched() {
+	if s.isSwitched() {
 		return nil
 	}
 	for _, part := range []struct {
@@ -64,57 +62,6 @@ func without[T any](all, others []T) (rest []T) {
 	return rest
 }
 
-func (j *Job) readACLs(ctx context.Context, s *survey) error {
-	source, err := j.kafka.ACLs(ctx)
-	if errors.Is(err, kerr.SecurityDisabled) {
-		return nil
-	}
-	if len(source) == 0 {
-		return err
-	}
-	target, err := j.geminga.ACLs(ctx)
-	if err != nil {
-		return err
-	}
-	s.compareACLs(source, target)
-	return nil
-}
-
-// compareACLs copies nothing if Geminga cannot take a denial, since the rest would let in whom that keeps out.
-func (s *survey) compareACLs(source, target []kafkaclient.ACL) {
-	s.access.acls = len(source)
-	s.findings.Add(migration.Note, "Put Kafka's super.users into superUserRoles. Clients that rely on "+
-		"allow.everyone.if.no.acl.found or ssl.principal.mapping.rules need ACLs of their own.")
-	lacksDenial := false
-	for _, a := range without(source, target) {
-		switch err := bindingOf(a).Validate(); {
-		case err == nil:
-			s.access.missingACLs = append(s.access.missingACLs, a)
-		case a.Resource == kmsg.ACLResourceTypeDelegationToken || a.Resource == kmsg.ACLResourceTypeUser:
-			s.findings.Add(migration.Note, "Geminga has no delegation tokens, so their ACLs are not copied.", a.String())
-		case a.Permission == kmsg.ACLPermissionTypeAllow:
-			s.findings.Add(migration.Note, "Geminga cannot take an ACL, so it is not copied.", fmt.Sprintf("%v: %v", a, err))
-		default:
-			lacksDenial = true
-			s.findings.Add(migration.Blocker, "Geminga cannot take a denial. Change it on Kafka, or add --skip acls.",
-				fmt.Sprintf("%v: %v", a, err))
-		}
-	}
-	if lacksDenial {
-		s.access.missingACLs = nil
-	}
-	for _, a := range without(target, source) {
-		s.findings.Add(migration.Note, "Geminga has ACLs that Kafka does not. Delete those that were revoked there.", a.String())
-	}
-}
-
-func bindingOf(a kafkaclient.ACL) acl.Binding {
-	return acl.Binding{
-		Pattern:   acl.Pattern{ResourceType: acl.ResourceType(a.Resource), PatternType: acl.PatternType(a.Pattern), Name: a.Name},
-		Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.Permission),
-	}
-}
-
 func (j *Job) readQuotas(ctx context.Context, s *survey) error {
 	known, err := j.kafka.Serves(ctx, kmsg.DescribeClientQuotas)
 	if !known {
@@ -126,15 +73,31 @@ func (j *Job) readQuotas(ctx context.Context, s *survey) error {
 		return err
 	}
 	target, err := j.geminga.Quotas(ctx)
-	s.access.quotas = len(source)
-	for _, q := range without(source, target) {
-		if strings.HasSuffix(q.Key, "_byte_rate") {
-			s.access.missingQuotas = append(s.access.missingQuotas, q)
-		} else {
-			s.findings.Add(migration.Note, "Only quotas of bytes are copied.", q.String())
-		}
+	if err == nil {
+		s.compareQuotas(source, target)
 	}
 	return err
+}
+
+// compareQuotas sets a quota only if Geminga has none yet, or still has the value that was last copied.
+func (s *survey) compareQuotas(source, target []kafkaclient.Quota) {
+	s.access.quotas = len(source)
+	onTarget := map[string]string{}
+	for _, q := range target {
+		onTarget[q.Name()] = fmt.Sprint(q.Value)
+	}
+	for _, q := range without(source, nil) {
+		switch actual := onTarget[q.Name()]; {
+		case actual == fmt.Sprint(q.Value):
+			s.access.entries[quotaEntry(q)] = actual
+		case !strings.HasSuffix(q.Key, "_byte_rate"):
+			s.findings.Add(migration.Note, "Only quotas of bytes are copied.", q.String())
+		case actual == s.journal.Get(quotaEntry(q)):
+			s.access.missingQuotas = append(s.access.missingQuotas, q)
+		default:
+			s.findings.Add(migration.Note, "Quotas were set or deleted on Geminga, and stay so.", q.Name())
+		}
+	}
 }
 
 // copyAccess stores all denials before anything is allowed.
@@ -153,12 +116,20 @@ func (j *Job) copyAccess(ctx context.Context, s *survey) (err error) {
 	if retryable(err) {
 		return err
 	}
+	acls, quotas := s.access.missingACLs, s.access.missingQuotas
+	s.access.missingACLs, s.access.missingQuotas = nil, nil
 	if err != nil {
 		s.findings.Add(migration.Blocker, "Geminga refuses an ACL or a quota. --skip acls or --skip quotas goes on.", err.Error())
 		for _, t := range s.topics { // no new topic is copied without its protection
 			t.blocked = t.blocked || !t.begun()
 		}
+		return nil
 	}
-	s.access.missingACLs, s.access.missingQuotas = nil, nil
-	return nil
+	for _, a := range acls {
+		s.access.entries[aclEntry(a)] = aclCopied
+	}
+	for _, q := range quotas {
+		s.access.entries[quotaEntry(q)] = fmt.Sprint(q.Value)
+	}
+	return s.journal.Set(ctx, s.access.entries)
 }

@@ -33,8 +33,9 @@ type outcome struct {
 	faults  [len(faultNames)]fault
 }
 
-func (o *outcome) note(kind int, offset int64) {
-	f := &o.faults[kind]
+func (o *outcome) note(kind int, offset int64) { o.faults[kind].add(offset) }
+
+func (f *fault) add(offset int64) {
 	if f.count == 0 || offset < f.first {
 		f.first = offset
 	}
@@ -45,6 +46,7 @@ type record struct {
 	kafkabatch.Record
 	offset  int64
 	aborted bool
+	batch   *kafkabatch.Header
 }
 
 func (r *record) equals(o *record) bool {
@@ -92,7 +94,7 @@ func (r *records) peek() *record {
 		if h := kafkabatch.HeaderOf(b.Data); h.Records > 0 {
 			r.err = kafkabatch.Records(b.Data, func(one kafkabatch.Record) {
 				if offset := h.BaseOffset + int64(one.Index); r.from <= offset && offset < r.until {
-					r.decoded = append(r.decoded, record{one, offset, b.Aborted})
+					r.decoded = append(r.decoded, record{one, offset, b.Aborted, &h})
 				}
 			})
 		}

@@ -12,8 +12,9 @@ import (
 	"geminga/pkg/migration/kafkaclient"
 )
 
-// Copy ends when Geminga has all that Kafka had at its start.
+// Copy ends when Geminga has all that Kafka had at its start. It resumes a migration that was cancelled.
 func (j *Job) Copy(ctx context.Context) (Status, error) {
+	j.withClosed, j.withConfigs = true, true
 	s, err := j.survey(ctx)
 	if err != nil {
 		return Status{}, err
@@ -23,6 +24,7 @@ func (j *Job) Copy(ctx context.Context) (Status, error) {
 
 // Follow is Copy that goes on until the move ends, and then returns ErrNoMove. It calls arrived once.
 func (j *Job) Follow(ctx context.Context, arrived func()) error {
+	j.withClosed, j.withConfigs = true, true
 	s, err := j.survey(ctx)
 	if err != nil {
 		return err
@@ -89,8 +91,8 @@ func (j *Job) round(ctx context.Context, s *survey, p *pump, stalls *stallDetect
 		if s == nil {
 			s, err = j.surveyOnce(ctx)
 		}
-		if err == nil {
-			err = s.run(ctx, j.copyAccess, j.copyTopics, j.copySchemas, feed, j.copyOffsets)
+		if err == nil && !s.isOver() {
+			err = s.run(ctx, j.copyAccess, j.copyTopics, j.copySchemas, feed, j.copyOffsets, j.copyDeletions)
 		}
 		if err != nil {
 			s = nil
@@ -112,6 +114,7 @@ func (j *Job) show(st *Status) {
 // Switch copies until Kafka's topics have had no record for a Pause, and then lets Geminga's take producers. Unless forced, it
 // also waits until their groups have left Kafka. It returns how many topics it has switched.
 func (j *Job) Switch(ctx context.Context, force bool) (int, error) {
+	j.withConfigs = true
 	last, err := j.surveyMove(ctx)
 	if err != nil {
 		return 0, err
@@ -133,21 +136,36 @@ func (j *Job) Switch(ctx context.Context, force bool) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	changes := kafkaclient.Changes{}
+	j.sayNotes(last.findings, withheldText)
+	changes, ends := kafkaclient.Changes{}, map[string]string{}
 	for _, t := range last.topics {
 		if t.mark.Copying() {
 			last.marks[t.name] = kafkaimport.Mark{Source: t.source, Switched: true, Ends: t.ends()}
 			changes[t.name] = map[string]*string{kafkaimport.Config: new(last.marks[t.name].String())}
+			ends[t.entry(switchEnds)] = encode(t.byPartition(func(p *partition) int64 { return p.end }))
 		}
+	}
+	if err := j.opts.retry(ctx, func() error { return j.journal.Set(ctx, ends) }); err != nil {
+		return 0, err
 	}
 	if err := j.changeMarks(ctx, changes, last.marks); err != nil {
 		return 0, err
 	}
+	j.withConfigs = false
 	last, err = j.survey(ctx)
 	if err != nil {
 		return 0, err
 	}
 	return len(changes), j.obstacle(last.findings)
+}
+
+// sayNotes shows the findings with a text that an operator must not miss, in a command that prints no others.
+func (j *Job) sayNotes(all migration.Findings, text string) {
+	for _, f := range all {
+		if f.Text == text {
+			j.opts.Say(f)
+		}
+	}
 }
 
 // changeMarks takes the marks as they are afterwards. The registry comes first: a step that has no marks left is not repeated.

@@ -25,7 +25,8 @@ func (j *Job) Finish(ctx context.Context) (Report, error) {
 	}
 	s, err := j.mayFinish(ctx) // comparing may have taken hours
 	if err == nil {
-		_, err = j.removeMarks(ctx, s.marks)
+		j.sayNotes(r.Findings, deletionsKept)
+		_, err = j.removeMarks(ctx, s.marks, func(m kafkaimport.Mark) bool { return m.Closed == "" })
 	}
 	return r, err
 }
@@ -48,34 +49,20 @@ func (j *Job) mayFinish(ctx context.Context) (*survey, error) {
 	return s, j.obstacle(st.Findings)
 }
 
-// Cancel ends the move of topics that are not switched, and returns their number. Forced, it ends that of any topic from any
-// source, and does not ask Kafka, which may be gone.
-func (j *Job) Cancel(ctx context.Context, force bool) (int, error) {
-	var prefix string
-	if !force {
-		source, err := j.kafka.Describe(ctx)
-		if err != nil {
-			return 0, err
-		}
-		prefix = source.ID + "/"
-	}
+// ForceFinish ends the migration of topics in any state and from any source, and lets them take producers. It returns their
+// number. It does not ask Kafka, which may be gone.
+func (j *Job) ForceFinish(ctx context.Context) (int, error) {
 	_, configs, err := j.readTarget(ctx)
 	if err != nil {
 		return 0, err
 	}
-	marks := marksOf(configs, prefix)
-	for _, name := range slices.Sorted(maps.Keys(marks)) {
-		if !force && marks[name].Switched && j.selects(name) {
-			return 0, fmt.Errorf("%w: %s is switched, and Kafka lacks what it has got since; --force cancels anyway", migration.ErrBlocked, name)
-		}
-	}
-	return j.removeMarks(ctx, marks)
+	return j.removeMarks(ctx, marksOf(configs, ""), func(kafkaimport.Mark) bool { return true })
 }
 
-func (j *Job) removeMarks(ctx context.Context, marks map[string]kafkaimport.Mark) (int, error) {
+func (j *Job) removeMarks(ctx context.Context, marks map[string]kafkaimport.Mark, wanted func(kafkaimport.Mark) bool) (int, error) {
 	changes := kafkaclient.Changes{}
-	for name := range marks {
-		if j.selects(name) {
+	for name, mark := range marks {
+		if j.opts.selects(name) && wanted(mark) {
 			changes[name] = map[string]*string{kafkaimport.Config: nil}
 			delete(marks, name)
 		}
@@ -83,5 +70,66 @@ func (j *Job) removeMarks(ctx context.Context, marks map[string]kafkaimport.Mark
 	if len(changes) == 0 {
 		return 0, migration.ErrNoMove
 	}
+	if err := j.changeMarks(ctx, changes, marks); err != nil {
+		return 0, err
+	}
+	return len(changes), j.opts.retry(ctx, func() error { return j.deleteJournal(ctx) })
+}
+
+// deleteJournal does nothing while a migration may still need the journal: one in progress, or a later stage of this one.
+func (j *Job) deleteJournal(ctx context.Context) error {
+	if !j.opts.selectsAll() {
+		return nil
+	}
+	_, configs, err := j.readTarget(ctx)
+	if err != nil || len(marksOf(configs, "")) > 0 {
+		return err
+	}
+	return j.geminga.DeleteTopic(ctx, JournalTopic)
+}
+
+// Cancel ends the copy of topics that are not switched, and returns their number. They go on refusing producers, because a
+// producer that already has Geminga's address would otherwise write records that Kafka never gets.
+//
+// With force it also stops switched topics, of any source, and does not ask Kafka.
+func (j *Job) Cancel(ctx context.Context, force bool) (int, error) {
+	var prefix string
+	if !force {
+		id, err := j.kafka.ClusterID(ctx)
+		if err != nil {
+			return 0, err
+		}
+		prefix = id + "/"
+	}
+	_, configs, err := j.readTarget(ctx)
+	if err != nil {
+		return 0, err
+	}
+	marks, changes := marksOf(configs, prefix), kafkaclient.Changes{}
+	for _, name := range slices.Sorted(maps.Keys(marks)) {
+		switch mark := marks[name]; {
+		case !j.opts.selects(name) || mark.Closed == kafkaimport.RolledBack:
+		case mark.WasSwitched() && !force:
+			return 0, fmt.Errorf("%w: %s is switched, and Kafka lacks what it has got since; rollback copies that to Kafka",
+				migration.ErrBlocked, name)
+		default:
+			marks[name] = closed(mark)
+			changes[name] = map[string]*string{kafkaimport.Config: new(marks[name].String())}
+		}
+	}
+	if len(changes) == 0 {
+		return 0, migration.ErrNoMove
+	}
 	return len(changes), j.changeMarks(ctx, changes, marks)
+}
+
+// closed returns the mark with which a topic takes neither producers nor stretches.
+func closed(m kafkaimport.Mark) kafkaimport.Mark {
+	switch {
+	case m.Switched:
+		m.Switched, m.Closed = false, kafkaimport.Stopped
+	case m.Closed == "":
+		m.Closed = kafkaimport.Cancelled
+	}
+	return m
 }

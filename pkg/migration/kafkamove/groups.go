@@ -1,7 +1,6 @@
 package kafkamove
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -14,41 +13,107 @@ import (
 	"geminga/pkg/sys/jobs"
 )
 
-// readGroups keeps the groups that have offsets in the selected topics, with only those.
+// readGroups keeps Kafka's groups that read the selected topics, with only their offsets in those.
 func (j *Job) readGroups(ctx context.Context, s *survey) (err error) {
 	s.targetGroups, err = j.geminga.Groups(ctx) // first, so that a copy which runs beside does not seem ahead of Kafka
 	if err == nil {
 		s.groups, err = j.kafka.Groups(ctx)
 	}
+	if err == nil {
+		err = s.keepReaders(ctx, j.kafka, s.groups)
+	}
 	if err != nil {
 		return err
 	}
 	for _, id := range s.groupIDs() {
-		g := s.groups[id]
-		maps.DeleteFunc(g.Offsets, func(p kafkaclient.Partition, _ kafkaclient.Committed) bool { return s.partition(p) == nil })
-		switch {
-		case g.Type == "share":
+		switch s.groups[id].Type {
+		case "share":
 			s.findings.Add(migration.Gap, "The progress of share groups is not moved. Let them finish on Kafka.", id)
-			fallthrough
-		case len(g.Offsets) == 0:
 			delete(s.groups, id)
-		case g.Type == "streams":
+		case "streams":
 			s.findings.Add(migration.Note, "Geminga has no streams groups. Start these with group.protocol=classic.", id)
 		}
 	}
 	return nil
 }
 
+// keepReaders removes the offsets in other topics from a cluster's groups, and then the groups that do not read the survey's
+// topics. A group that commits no offsets reads them if its members subscribe to them. Share groups all stay.
+func (s *survey) keepReaders(ctx context.Context, c *kafkaclient.Client, groups map[string]kafkaclient.Group) error {
+	withoutOffsets := map[string]kafkaclient.Group{}
+	for id, g := range groups {
+		maps.DeleteFunc(g.Offsets, func(p kafkaclient.Partition, _ kafkaclient.Committed) bool { return s.partition(p) == nil })
+		if len(g.Offsets) == 0 && g.Active {
+			withoutOffsets[id] = g
+		}
+	}
+	subscriptions, err := c.Subscriptions(ctx, withoutOffsets)
+	maps.DeleteFunc(groups, func(id string, g kafkaclient.Group) bool {
+		subscribes := slices.ContainsFunc(subscriptions[id], func(topic string) bool { return s.byName[topic] != nil })
+		return len(g.Offsets) == 0 && !subscribes && g.Type != "share"
+	})
+	return err
+}
+
+// slowestOf returns the lowest offset that any group has in each partition.
+func slowestOf(groups map[string]kafkaclient.Group) map[kafkaclient.Partition]int64 {
+	slowest := map[kafkaclient.Partition]int64{}
+	for _, g := range groups {
+		for name, c := range g.Offsets {
+			if least, known := slowest[name]; !known || c.Offset < least {
+				slowest[name] = c.Offset
+			}
+		}
+	}
+	return slowest
+}
+
+// digestsByTopic returns what the journal stores of a group's offsets.
+func digestsByTopic(offsets kafkaclient.Offsets) map[string]string {
+	byTopic := map[string]map[int32]int64{}
+	for p, c := range offsets {
+		if byTopic[p.Topic] == nil {
+			byTopic[p.Topic] = map[int32]int64{}
+		}
+		byTopic[p.Topic][p.Index] = c.Offset
+	}
+	digests := map[string]string{}
+	for topic, partitions := range byTopic {
+		digests[topic] = digest(partitions)
+	}
+	return digests
+}
+
+// unchanged returns the topics in which a group's offsets on one cluster are still those that both clusters once had.
+func (s *survey) unchanged(id string, g kafkaclient.Group) map[string]bool {
+	topics := map[string]bool{}
+	for name, now := range digestsByTopic(g.Offsets) {
+		if t := s.byName[name]; t != nil && s.journal.Get(t.offsetsEntry(id)) == now {
+			topics[name] = true
+		}
+	}
+	return topics
+}
+
+// settled returns the topics in which a group has left Kafka, and its final offsets have been copied. From then on the offsets on
+// Geminga are left alone, so that an operator can reset or delete them.
+func (s *survey) settled(id string) map[string]bool {
+	if s.groups[id].Active {
+		return nil
+	}
+	return s.unchanged(id, s.groups[id])
+}
+
 func (s *survey) groupIDs() []string { return slices.Sorted(maps.Keys(s.groups)) }
 
 // toCommit returns the offsets that a group is to get on Geminga now. One goes back only while the group has members on Kafka,
 // since it may otherwise have read on Geminga.
-func (s *survey) toCommit(id string) map[kafkaclient.Partition]kafkaclient.Committed {
+func (s *survey) toCommit(id string) kafkaclient.Offsets {
 	source, target := s.groups[id], s.targetGroups[id]
-	offsets := map[kafkaclient.Partition]kafkaclient.Committed{}
+	offsets, settled := kafkaclient.Offsets{}, s.settled(id)
 	for name, c := range source.Offsets {
 		p := s.partition(name)
-		if p == nil || target.Active || !p.topic.begun() || p.topic.writtenLate() {
+		if p == nil || target.Active || !p.topic.begun() || p.topic.writtenLate() || settled[name.Topic] {
 			continue
 		}
 		old, has := target.Offsets[name]
@@ -74,21 +139,33 @@ func (j *Job) copyOffsets(ctx context.Context, s *survey) (err error) {
 			s.findings.Add(migration.Blocker, "Geminga refuses a group's offsets.", failed.Error())
 		}
 	}
-	if len(ids) == 0 {
-		return nil
+	if len(ids) > 0 && err == nil {
+		s.targetGroups, err = j.geminga.Groups(ctx)
 	}
-	target, readErr := j.geminga.Groups(ctx)
-	if readErr == nil {
-		s.targetGroups = target
+	if err != nil {
+		return err
 	}
-	return cmp.Or(err, readErr)
+	entries := map[string]string{}
+	for id, g := range s.groups {
+		onTarget := digestsByTopic(s.targetGroups[id].Offsets)
+		for name, onSource := range digestsByTopic(g.Offsets) {
+			if !g.Active && onSource == onTarget[name] {
+				entries[s.byName[name].offsetsEntry(id)] = onSource
+			}
+		}
+	}
+	return s.journal.Set(ctx, entries)
 }
 
 // groupStatus says how far a group is. goal has the offsets that should have arrived.
 func (s *survey) groupStatus(id string, goal *survey, findings *migration.Findings) GroupStatus {
 	source, target := s.groups[id], s.targetGroups[id]
 	g := GroupStatus{Name: id, OnKafka: source.Active, OnGeminga: target.Active}
+	if len(source.Offsets) == 0 {
+		findings.Add(migration.Note, "A group commits no offsets, so on Geminga it starts where its own configuration says.", id)
+	}
 	var missing, behind, ahead bool
+	settled := s.settled(id)
 	for name, c := range source.Offsets {
 		p := s.partition(name)
 		if p == nil || p.topic.writtenLate() {
@@ -96,6 +173,12 @@ func (s *survey) groupStatus(id string, goal *survey, findings *migration.Findin
 		}
 		old, has := target.Offsets[name]
 		g.Again += max(0, min(c.Offset, p.end)-max(old.Offset, p.start))
+		if settled[name.Topic] {
+			if !has || old.Offset < c.Offset {
+				findings.Add(migration.Note, "A group's offsets were reset or deleted on Geminga, or have expired there, and stay so.", id)
+			}
+			continue
+		}
 		missing = missing || !has
 		behind = behind || old.Offset < min(c.Offset, p.stable, goal.groups[id].Offsets[name].Offset)
 		ahead = ahead || old.Offset > c.Offset

@@ -33,7 +33,7 @@ func TestWhichOffsetAGroupGets(t *testing.T) {
 	} {
 		one := &topic{mark: kafkaimport.Mark{Source: "a/b", Switched: c.switchedAt > 0, Ends: c.switchedAt}}
 		one.partitions = []*partition{{topic: one, start: 10, stable: 100, end: 100, copied: c.copied}}
-		s := survey{byName: map[string]*topic{"t": one}, groups: c.source, targetGroups: c.target}
+		s := survey{journal: &journal{}, byName: map[string]*topic{"t": one}, groups: c.source, targetGroups: c.target}
 		if got, ok := s.toCommit("g")[name]; ok != (c.want != none) || ok && got.Offset != c.want {
 			t.Errorf("%s: %d, %t", what, got.Offset, ok)
 		}

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"geminga/pkg/migration"
 	"geminga/pkg/migration/kafkaclient"
@@ -23,7 +26,7 @@ const (
 	Schemas = "schemas"
 )
 
-// retryPause is the wait after a request that has failed for a passing reason.
+// retryPause is the wait after a request that has failed with a retryable error.
 const retryPause = 200 * time.Millisecond
 
 // Options say what is moved where.
@@ -37,7 +40,7 @@ type Options struct {
 	Streams int
 	// Pause is the time between two polls. Patience is how long a command waits without progress.
 	Pause, Patience time.Duration
-	// Say gets what holds Follow up.
+	// Say gets what holds Follow up, and the notes of the commands that return no findings.
 	Say func(migration.Finding)
 
 	endless bool // a cluster that does not answer is reported, and waited for
@@ -46,12 +49,19 @@ type Options struct {
 // Job is one run against two clusters. Only Doing may be called while another method runs.
 type Job struct {
 	clients
-	opts                     Options
-	fromRegistry, toRegistry *registrycopy.Registry // nil: no schemas are moved
+	opts     Options
+	journal  *journal
+	schemas  *registrycopy.Copier // nil: no schemas are moved
+	identity *identityChecker
+	activity migration.Activity
+
+	// withClosed makes surveys include the topics that are cancelled, stopped or rolled back. withConfigs makes them compare the
+	// configs of subjects, which takes a request for each. A command sets them before its first survey.
+	withClosed, withConfigs bool
 
 	defaults map[string]string // the configs of a new topic on Geminga
-	begun    map[[16]byte]bool // by their ids on Geminga, the topics that this run has seen with a mark
-	activity migration.Activity
+	surveyed bool
+	active   map[[16]byte]bool // by their ids on Geminga, the topics that this run has seen being migrated
 }
 
 // clients are one for each side.
@@ -81,39 +91,28 @@ func New(o Options) (j *Job, err error) {
 			return nil, fmt.Errorf("%q: %w", pattern, err)
 		}
 	}
-	j = &Job{opts: o, begun: map[[16]byte]bool{}}
-	if from, to := o.Kafka, o.Geminga; from.RegistryURL != "" && !j.skips(Schemas) {
-		if to.RegistryURL == "" || to.RegistryURL == from.RegistryURL {
-			return nil, errors.New("name Geminga's schema registry too, with --to-registry, or add --skip schemas")
+	j = &Job{opts: o, journal: &journal{}, active: map[[16]byte]bool{}}
+	if o.Kafka.RegistryURL != "" && !j.skips(Schemas) {
+		j.schemas, err = o.newSchemaCopier(j.journal)
+		if err != nil {
+			return nil, err
 		}
-		j.fromRegistry = registrycopy.New("Kafka", from.RegistryURL, from.RegistryTLS, from.RegistryAuthorization)
-		j.toRegistry = registrycopy.New("Geminga", to.RegistryURL, to.RegistryTLS, to.RegistryAuthorization)
 	}
 	j.clients, err = o.connect()
+	j.journal.geminga = j.geminga
+	j.identity = &identityChecker{clients: j.clients, passed: map[targetPartition]int64{}}
 	return j, err
 }
 
 // Close ends the connections.
 func (j *Job) Close() {
 	j.close()
-	if j.fromRegistry != nil {
-		j.fromRegistry.Close()
-		j.toRegistry.Close()
+	if j.schemas != nil {
+		j.schemas.Close()
 	}
 }
 
 func (j *Job) skips(what string) bool { return slices.Contains(j.opts.Skip, what) }
-
-func (j *Job) selects(topic string) bool {
-	return (len(j.opts.Only) == 0 || matchesAny(j.opts.Only, topic)) && !matchesAny(j.opts.Exclude, topic)
-}
-
-func matchesAny(patterns []string, topic string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool {
-		ok, _ := path.Match(pattern, topic) // New has checked it
-		return ok
-	})
-}
 
 // Doing says what the job is busy with, and how many offsets it has got through.
 func (j *Job) Doing() (what string, done, all int64) { return j.activity.Doing() }
@@ -146,4 +145,24 @@ func (j *Job) obstacle(all migration.Findings) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %v", migration.ErrBlocked, found)
+}
+
+// inStreams calls do for the indexes below n, over Streams sets of connections. It stops at the first error.
+func (o *Options) inStreams(ctx context.Context, n int, do func(ctx context.Context, c clients, i int) error) error {
+	streams, ctx := errgroup.WithContext(ctx)
+	var taken atomic.Int64
+	for range o.Streams {
+		streams.Go(func() error {
+			c, err := o.connect()
+			if err != nil {
+				return err
+			}
+			defer c.close()
+			for i := int(taken.Add(1)) - 1; i < n && err == nil; i = int(taken.Add(1)) - 1 {
+				err = do(ctx, c, i)
+			}
+			return err
+		})
+	}
+	return streams.Wait()
 }

@@ -21,7 +21,7 @@ const (
 	idleWait = 100 * time.Millisecond
 	// gapWait is how long Kafka has to find a record before the rest of a compacted partition counts as empty.
 	gapWait = time.Second
-	// refusalPause is the wait before a partition is tried again after a refusal, which an operator has to mend.
+	// refusalPause is the wait before a partition is tried again after a refusal, which an operator has to fix.
 	refusalPause = 10 * time.Second
 )
 
@@ -51,6 +51,9 @@ type flow struct {
 	next      int64 // Geminga's end; -1: not asked yet
 	goal      int64 // -1: reached
 	notBefore time.Time
+	// anchor is one of the last records that Geminga has, and nextAnchor one of the stretch under way. Only a topic without an id
+	// has them.
+	anchor, nextAnchor anchor
 }
 
 func (f *flow) fail(err error) {
@@ -183,9 +186,36 @@ func (s *stream) fetch(ctx context.Context, wait time.Duration) (l load) {
 			got = fetchAlone(ctx, s.kafka, from[i], asked[i].latest.Load().topic.compacted)
 			bytes += got.Bytes
 		}
+		results[i] = got
+	}
+	s.checkIdentity(ctx, asked, results)
+	for i, got := range results {
 		s.take(ctx, asked[i], got, &l)
 	}
 	return l
+}
+
+// checkIdentity fails the results that may come from a topic that was created again. It asks for the anchors after the new records
+// were fetched. So if an anchor is still there, those records are of the same topic.
+func (s *stream) checkIdentity(ctx context.Context, asked []*flow, results []kafkaclient.Fetched) {
+	var due []anchored
+	var places []int
+	for i, f := range asked {
+		p, got := f.latest.Load(), &results[i]
+		if !p.topic.lacksID || got.Err != nil || got.Next <= f.next {
+			continue
+		}
+		if f.anchor == (anchor{}) {
+			f.anchor, got.Err = findAnchor(ctx, s.geminga, p, f.next)
+		}
+		f.nextAnchor = lastAnchor(got.Batches, got.Next)
+		if f.anchor != (anchor{}) {
+			due, places = append(due, anchored{p, f.anchor}), append(places, i)
+		}
+	}
+	for i, err := range checkAnchors(ctx, s.kafka, due) {
+		results[places[i]].Err = err
+	}
 }
 
 func (p *partition) at(offset int64) kafkaclient.Position {
@@ -234,6 +264,9 @@ func (s *stream) store(ctx context.Context, l load) {
 			continue
 		}
 		f.next = ends[i]
+		if f.nextAnchor != (anchor{}) && f.nextAnchor.offset < f.next {
+			f.anchor = f.nextAnchor
+		}
 		f.failure.Store(nil)
 		if 0 <= f.goal && f.goal <= f.next {
 			f.goal = -1

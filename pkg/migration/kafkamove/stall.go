@@ -18,20 +18,21 @@ type (
 )
 
 const (
-	recordsBehind = "Records have not arrived yet."
-	groupsOnKafka = "Groups have members on Kafka."
+	recordsBehind   = "Records have not arrived yet."
+	groupsOnKafka   = "Groups have members on Kafka."
+	groupsOnGeminga = "Groups have members on Geminga. Stop them, so that their final offsets can be copied."
 )
 
 func (j *Job) newStallDetector() *stallDetector { return &stallDetector{Limit: j.opts.Patience} }
 
-// delays returns what a command waits for. A topic's backlog and a group that must leave Kafka each make progress by themselves.
+// delays returns what a command waits for. A topic's backlog and a group that must stop each make progress by themselves.
 // Any other finding counts as one delay, so that it is no progress when its subjects take turns.
 func (st *Status) delays() []delay {
 	all := slices.Clone(st.backlogs)
 	for _, f := range st.Findings.Of(migration.Waiting) {
 		switch {
 		case f.Text == recordsBehind && len(st.backlogs) > 0:
-		case f.Text == groupsOnKafka:
+		case f.Text == groupsOnKafka || f.Text == groupsOnGeminga:
 			for _, group := range f.Subjects {
 				all = append(all, delay{ID: "group " + group, Subject: group, Reason: f.Text})
 			}

@@ -1,6 +1,7 @@
 package kafkamove
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -31,7 +32,7 @@ type Status struct {
 // TopicStatus describes one.
 type TopicStatus struct {
 	Name       string `json:"name"`
-	State      string `json:"state"` // new, copying, switched or blocked
+	State      string `json:"state"` // new, copying, switched, cancelled or blocked
 	Partitions int    `json:"partitions"`
 	Configs    int    `json:"configs"`
 	Offsets    int64  `json:"offsets"`
@@ -82,6 +83,7 @@ func (st *Status) addTopic(t *topic, goal *survey) {
 		row.Offsets += p.end - p.start
 		row.ToCopy += max(0, p.end-p.reached())
 		if then := goal.partition(p.Partition); then != nil {
+			p.reportDeletions(then, &st.Findings)
 			flow.Sent += logOffset(min(p.copied, then.stable))
 			flow.Last += logOffset(then.stable)
 			flow.Backlog += max(0, then.stable-p.copied)
@@ -95,8 +97,8 @@ func (st *Status) addTopic(t *topic, goal *survey) {
 		row.State = "blocked"
 	case t.mark.Switched:
 		row.State, row.ToCopy = "switched", max(0, t.ends()-t.mark.Ends)
-	case !t.begun():
-		row.State = "new"
+	case !t.mark.Copying():
+		row.State = cmp.Or(string(t.mark.Closed), "new")
 		fallthrough
 	case flow.Backlog > 0 || t.targetPartitions < len(t.partitions):
 		st.backlogs = append(st.backlogs, delay{Subject: t.name, Reason: recordsBehind, Flow: &flow})
@@ -117,8 +119,12 @@ func (st *Status) ConsumersOnKafka() (names []string) {
 
 // Plan says what would be copied, and what cannot be.
 func (j *Job) Plan(ctx context.Context) (Status, error) {
+	j.withClosed, j.withConfigs = true, true
 	s, err := j.survey(ctx)
 	if err != nil {
+		return Status{}, err
+	}
+	if err := j.opts.retry(ctx, func() error { return s.trySchemas(ctx) }); err != nil {
 		return Status{}, err
 	}
 	st := j.status(s, s)
@@ -126,22 +132,22 @@ func (j *Job) Plan(ctx context.Context) (Status, error) {
 	return st, nil
 }
 
-// looksAtOnce is how often Status looks before it says that something has not arrived. A copy carries offsets once in a Pause.
-const looksAtOnce = 3
+// statusPolls is how often Status polls before it says that something has not arrived. A copy carries offsets once in a Pause.
+const statusPolls = 3
 
 // Status says how far the move is.
 func (j *Job) Status(ctx context.Context) (Status, error) {
-	s, goal, err := j.look(ctx)
+	s, goal, err := j.poll(ctx)
 	if err != nil {
 		return Status{}, err
 	}
 	return j.status(s, goal), nil
 }
 
-func (j *Job) look(ctx context.Context) (s, goal *survey, err error) {
+func (j *Job) poll(ctx context.Context) (s, goal *survey, err error) {
 	goal, err = j.surveyMove(ctx)
 	s = goal
-	for i := 1; i < looksAtOnce && err == nil && !j.status(s, goal).Arrived; i++ {
+	for i := 1; i < statusPolls && err == nil && !j.status(s, goal).Arrived; i++ {
 		jobs.Receive(ctx, time.After(j.opts.Pause))
 		s, err = j.surveyMove(ctx)
 	}

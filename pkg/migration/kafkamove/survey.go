@@ -20,13 +20,18 @@ import (
 	"geminga/pkg/migration/registrycopy"
 )
 
-// survey is what both clusters have at about one moment.
+// survey is what both clusters have at about one moment. Kafka is the source, and Geminga the target.
 type survey struct {
 	at      time.Time // when Kafka's ends were read
 	cluster string    // Kafka's id
-	topics  []*topic  // Kafka's that are selected, by name
+	journal *journal
+	topics  []*topic // Kafka's that are selected, sorted by name
 	byName  map[string]*topic
+	ended   []string                    // selected topics that are left out, because their migration has ended
 	marks   map[string]kafkaimport.Mark // of all topics on Geminga that come from this Kafka
+
+	sourceNames, allNames map[string]bool // of all topics on Kafka, and of all on either cluster
+	copiedTopics          []string        // all on Geminga that a migration has copied, also if it has finished
 
 	groups, targetGroups map[string]kafkaclient.Group
 	access               access
@@ -34,18 +39,30 @@ type survey struct {
 	findings             migration.Findings
 }
 
-// topic is one of Kafka's. What is named there is Geminga's.
+func newSurvey(l *journal) *survey {
+	return &survey{
+		journal: l, byName: map[string]*topic{}, sourceNames: map[string]bool{}, allNames: map[string]bool{},
+		access: access{entries: map[string]string{}},
+	}
+}
+
+// topic is one of Kafka's, with its copy.
 type topic struct {
 	kafkaclient.Topic
-	name, source string
-	partitions   []*partition
-	configs      map[string]string // that its copy is to have
-	compacted    bool
+	name, source       string
+	lacksID            bool // Kafka had no topic ids when the copy began
+	partitions         []*partition
+	sourceConfigs      kafkaclient.Settings
+	configs            map[string]string // that its copy is to have
+	compacted, deletes bool              // what its cleanup.policy has
 
 	targetID         [16]byte
 	targetPartitions int
 	targetConfigs    kafkaclient.Settings
+	changes          map[string]*string // that the configs on Geminga need
+	hasOwnRetention  bool               // an operator has changed it on Geminga
 	mark             kafkaimport.Mark
+	recreated        bool // see anchor
 	blocked          bool // nothing of it is copied
 }
 
@@ -53,8 +70,15 @@ type partition struct {
 	kafkaclient.Partition
 	topic              *topic
 	start, stable, end int64
+	targetStart        int64
 	copied             int64 // its end on Geminga
+	deleteBefore       int64 // the start that it is to get on Geminga
+	switchEnd          int64 // its end at the switch; -1: not switched, or not known
 	mayPass            bool  // the copy may go on at start
+}
+
+func (p *partition) onTarget(offset int64) kafkaclient.Position {
+	return kafkaclient.Position{Partition: p.Partition, TopicID: p.topic.targetID, Offset: offset}
 }
 
 // reached is where the copy goes on.
@@ -90,8 +114,14 @@ func (s *survey) allSwitched() bool {
 	return !slices.ContainsFunc(s.topics, func(t *topic) bool { return !t.mark.Switched })
 }
 
-// meet makes the first requests only once: an address that has never answered is more likely wrong than restarting.
-func (j *Job) meet(ctx context.Context) error {
+// isSwitched is allSwitched for a survey with at least one topic.
+func (s *survey) isSwitched() bool { return len(s.topics) > 0 && s.allSwitched() }
+
+// isOver reports that the migration of all selected topics has ended.
+func (s *survey) isOver() bool { return len(s.topics) == 0 && len(s.ended) > 0 }
+
+// checkClusters makes the first requests only once: an address that has never answered is more likely wrong than restarting.
+func (j *Job) checkClusters(ctx context.Context) error {
 	probe := kafkaclient.NewTopic{
 		Name: "geminga-migrate-" + rand.Text(), Partitions: 1, Replicas: -1,
 		Configs: map[string]string{kafkaimport.Config: kafkaimport.Mark{Source: "none"}.String()},
@@ -107,8 +137,8 @@ func (j *Job) meet(ctx context.Context) error {
 	if from == to {
 		return fmt.Errorf("%w: --from and --to name the same cluster", migration.ErrBlocked)
 	}
-	if j.fromRegistry != nil {
-		if err := cmp.Or(j.fromRegistry.Ping(ctx), j.toRegistry.Ping(ctx)); err != nil {
+	if j.schemas != nil {
+		if err := j.schemas.Ping(ctx); err != nil {
 			return err
 		}
 	}
@@ -125,7 +155,7 @@ func (j *Job) meet(ctx context.Context) error {
 // survey reads both clusters, and changes nothing.
 func (j *Job) survey(ctx context.Context) (s *survey, err error) {
 	if j.defaults == nil {
-		if err := j.meet(ctx); err != nil {
+		if err := j.checkClusters(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -137,8 +167,8 @@ func (j *Job) survey(ctx context.Context) (s *survey, err error) {
 }
 
 func (j *Job) surveyOnce(ctx context.Context) (*survey, error) {
-	s := &survey{byName: map[string]*topic{}}
-	return s, s.run(ctx, j.readTopics, j.readGroups, j.readOffsets, j.checkTopics, j.readAccess, j.readSchemas)
+	s := newSurvey(j.journal)
+	return s, s.run(ctx, j.readTopics, j.readGroups, j.readOffsets, j.identity.check, j.checkTopics, j.readAccess, j.readSchemas)
 }
 
 func (s *survey) run(ctx context.Context, steps ...func(context.Context, *survey) error) error {
@@ -153,10 +183,13 @@ func (s *survey) run(ctx context.Context, steps ...func(context.Context, *survey
 // surveyMove is survey for a move that has begun.
 func (j *Job) surveyMove(ctx context.Context) (*survey, error) {
 	s, err := j.survey(ctx)
-	if err == nil && !slices.ContainsFunc(s.topics, (*topic).begun) {
-		err = migration.ErrNoMove
+	switch {
+	case err != nil || slices.ContainsFunc(s.topics, (*topic).begun):
+		return s, err
+	case len(s.ended) > 0:
+		return s, fmt.Errorf("%w: %v", migration.ErrNoMove, s.findings.Of(migration.Note)[0])
 	}
-	return s, err
+	return s, migration.ErrNoMove
 }
 
 func (j *Job) readTopics(ctx context.Context, s *survey) error {
@@ -166,48 +199,99 @@ func (j *Job) readTopics(ctx context.Context, s *survey) error {
 	}
 	names := slices.Sorted(maps.Keys(source.Topics))
 	for i, pattern := range j.opts.Only {
-		if len(j.begun) == 0 && !slices.ContainsFunc(names, func(name string) bool { return matchesAny(j.opts.Only[i:i+1], name) }) {
+		if !j.surveyed && !slices.ContainsFunc(names, func(name string) bool { return matchesAny(j.opts.Only[i:i+1], name) }) {
 			return fmt.Errorf("%w %q", ErrNoSuch, pattern)
 		}
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return !j.selects(name) })
-	configs, sourceErr := j.kafka.Configs(ctx, names)
-	target, targetConfigs, targetErr := j.readTarget(ctx)
-	if err := cmp.Or(sourceErr, targetErr); err != nil {
+	j.surveyed = true
+	target, targetConfigs, err := j.readTarget(ctx)
+	if err != nil {
 		return err
 	}
 	s.cluster, s.marks = source.ID, marksOf(targetConfigs, source.ID+"/")
+	for name := range source.Topics {
+		s.sourceNames[name], s.allNames[name] = true, true
+	}
+	for name := range target.Topics {
+		s.allNames[name] = true
+		if _, marked := s.marks[name]; marked || s.journal.Get(configsEntry(name)) != "" {
+			s.copiedTopics = append(s.copiedTopics, name)
+		}
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		mark, _ := kafkaimport.ParseMark(targetConfigs[name][kafkaimport.Config].Value)
+		return !j.opts.selects(name) || !j.admit(s, name, target.Topics[name].ID, mark)
+	})
+	configs, err := j.kafka.Configs(ctx, names)
+	if err != nil {
+		return err
+	}
 	for _, name := range names {
-		t := &topic{Topic: source.Topics[name], name: name, targetConfigs: targetConfigs[name]}
-		t.source, t.targetPartitions = source.ID+"/"+base64.RawURLEncoding.EncodeToString(t.ID[:]), len(target.Topics[name].Leaders)
-		t.mark, _ = kafkaimport.ParseMark(t.targetConfigs[kafkaimport.Config].Value)
-		t.targetID = target.Topics[name].ID
-		if j.begun[t.targetID] && !t.begun() { // another run has ended its move
-			continue
-		}
-		j.begun[t.targetID] = t.begun()
+		t := newTopic(name, source, target, targetConfigs[name])
 		t.chooseConfigs(configs[name], j.defaults, &s.findings)
-		for i := range t.Leaders {
-			t.partitions = append(t.partitions, &partition{Partition: kafkaclient.Partition{Topic: name, Index: int32(i)}, topic: t})
-		}
 		s.topics, s.byName[name] = append(s.topics, t), t
 	}
 	return nil
 }
 
+// admit decides whether a selected topic is part of a survey, and otherwise notes why not.
+func (j *Job) admit(s *survey, name string, targetID [16]byte, mark kafkaimport.Mark) bool {
+	isActive := mark.Source != "" && mark.Closed == ""
+	switch {
+	case isActive:
+		j.active[targetID] = true
+	case mark.Closed != "" && !j.withClosed, j.active[targetID]: // in the second case, another run has ended it meanwhile
+		s.ended = append(s.ended, name)
+		s.findings.Add(migration.Note, map[kafkaimport.Closure]string{
+			"":                     "The migration of the topic is finished.",
+			kafkaimport.Cancelled:  "The migration of the topic is cancelled, and Geminga refuses its producers.",
+			kafkaimport.Stopped:    "The topic is stopped on Geminga, and Kafka may lack its newest records. Run rollback.",
+			kafkaimport.RolledBack: "The topic is rolled back to Kafka, and Geminga refuses its producers.",
+		}[mark.Closed], name)
+		return false
+	case mark.Source == "" && j.opts.leavesToProvider(name):
+		s.findings.Add(migration.Note, "The provider's own topics are left out. To copy one, give its exact name as an argument.", name)
+		return false
+	}
+	return true
+}
+
+func newTopic(name string, source, target kafkaclient.Cluster, targetConfigs kafkaclient.Settings) *topic {
+	t := &topic{
+		Topic: source.Topics[name], name: name,
+		targetID: target.Topics[name].ID, targetPartitions: len(target.Topics[name].Leaders), targetConfigs: targetConfigs,
+	}
+	t.mark, _ = kafkaimport.ParseMark(targetConfigs[kafkaimport.Config].Value)
+	sourceWith := func(id [16]byte) string { return source.ID + "/" + base64.RawURLEncoding.EncodeToString(id[:]) }
+	t.source = sourceWith(t.ID)
+	// A topic gets an id when Kafka is upgraded. Its copy keeps the mark without one.
+	if withoutID := sourceWith([16]byte{}); t.source == withoutID || t.mark.Source == withoutID {
+		t.source, t.lacksID = withoutID, true
+	}
+	for i := range t.Leaders {
+		t.partitions = append(t.partitions, &partition{Partition: kafkaclient.Partition{Topic: name, Index: int32(i)}, topic: t})
+	}
+	return t
+}
+
+// readTarget also brings the journal up to date.
 func (j *Job) readTarget(ctx context.Context) (kafkaclient.Cluster, map[string]kafkaclient.Settings, error) {
 	target, err := j.geminga.Describe(ctx)
 	if err != nil {
 		return target, nil, err
 	}
 	configs, err := j.geminga.Configs(ctx, slices.Collect(maps.Keys(target.Topics)))
-	return target, configs, err
+	if err != nil {
+		return target, nil, err
+	}
+	return target, configs, j.journal.load(ctx, target, configs)
 }
 
 func marksOf(configs map[string]kafkaclient.Settings, sourcePrefix string) map[string]kafkaimport.Mark {
 	marks := map[string]kafkaimport.Mark{}
 	for name, c := range configs {
-		if mark, ok := kafkaimport.ParseMark(c[kafkaimport.Config].Value); ok && strings.HasPrefix(mark.Source, sourcePrefix) {
+		mark, ok := kafkaimport.ParseMark(c[kafkaimport.Config].Value)
+		if ok && strings.HasPrefix(mark.Source, sourcePrefix) && name != JournalTopic {
 			marks[name] = mark
 		}
 	}
@@ -232,10 +316,40 @@ func (j *Job) readOffsets(ctx context.Context, s *survey) (err error) {
 	}
 	all := s.partitions()
 	target := slices.DeleteFunc(s.partitions(), func(p *partition) bool { return int(p.Index) >= p.topic.targetPartitions })
+	read(j.geminga, kafkaclient.Start, target, func(p *partition) *int64 { return &p.targetStart })
 	read(j.kafka, kafkaclient.Start, all, func(p *partition) *int64 { return &p.start })
 	read(j.geminga, kafkaclient.End, target, func(p *partition) *int64 { return &p.copied })
 	read(j.kafka, kafkaclient.Stable, all, func(p *partition) *int64 { return &p.stable })
 	read(j.kafka, kafkaclient.End, all, func(p *partition) *int64 { return &p.end })
 	s.at = time.Now()
+	for _, t := range s.topics {
+		t.findSwitchEnds(s.journal)
+	}
 	return err
+}
+
+func (t *topic) findSwitchEnds(l *journal) {
+	var ends []int64
+	known := l.decode(t.entry(switchEnds), &ends)
+	for i, p := range t.partitions {
+		switch {
+		case !t.mark.WasSwitched():
+			p.switchEnd = -1
+		case known && i < len(ends):
+			p.switchEnd = ends[i]
+		case known: // the partition was added after the switch
+			p.switchEnd = 0
+		case t.ends() == t.mark.Ends: // a version without a journal has switched it, and Kafka has got nothing since
+			p.switchEnd = p.end
+		default:
+			p.switchEnd = -1
+		}
+	}
+}
+
+func (t *topic) byPartition(value func(*partition) int64) (all []int64) {
+	for _, p := range t.partitions {
+		all = append(all, value(p))
+	}
+	return all
 }

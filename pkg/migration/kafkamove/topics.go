@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -17,49 +14,7 @@ import (
 	"geminga/pkg/migration/kafkaclient"
 )
 
-// keepingConfigNames decide what a topic keeps. Kafka calls their values defaults even if an older name, such as
-// log.retention.hours, has set them.
-var keepingConfigNames = []string{
-	"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
-	"segment.ms", "segment.bytes",
-}
-
-// retiredConfigNames are taken by Geminga although it shows no default for them.
-var retiredConfigNames = []string{"message.timestamp.difference.max.ms"}
-
-const (
-	maxMessageBytes = "max.message.bytes"
-	copyAgain       = " Delete the topic on Geminga, and copy it again."
-)
-
-// staysBehind is true of the configs that speak of a cluster's own brokers and storage.
-func staysBehind(name string) bool {
-	return name == kafkaimport.Config || strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.") ||
-		strings.HasSuffix(name, ".throttled.replicas")
-}
-
-// chooseConfigs takes those that the topic sets, and those that it inherits where Geminga's default differs.
-func (t *topic) chooseConfigs(source kafkaclient.Settings, defaults map[string]string, findings *migration.Findings) {
-	t.configs, t.compacted = map[string]string{}, strings.Contains(source["cleanup.policy"].Value, "compact")
-	for _, name := range slices.Sorted(maps.Keys(source)) {
-		c := source[name]
-		byDefault, known := defaults[name]
-		movable := (known || slices.Contains(retiredConfigNames, name)) && !staysBehind(name)
-		inherited := c.Value != byDefault && (!c.Default || slices.Contains(keepingConfigNames, name))
-		if movable && (c.Own || inherited) {
-			t.configs[name] = c.Value
-		} else if c.Own {
-			findings.Add(migration.Note, fmt.Sprintf("The config %s is not copied.", name), t.name)
-		}
-	}
-	size, _ := strconv.Atoi(t.configs[maxMessageBytes])
-	most, _ := strconv.Atoi(defaults[maxMessageBytes])
-	if size > most {
-		delete(t.configs, maxMessageBytes)
-		findings.Add(migration.Note,
-			"max.message.bytes is above Geminga's maxMessageSize, which can be at most 5 MiB. A larger batch stops the copy.", t.name)
-	}
-}
+const copyAgain = " Delete the topic on Geminga, and copy it again."
 
 func (t *topic) asNew() kafkaclient.NewTopic {
 	configs := maps.Clone(t.configs)
@@ -81,6 +36,9 @@ func (j *Job) checkTopics(ctx context.Context, s *survey) error {
 		return err
 	}
 	for _, t := range s.topics {
+		if t.targetConfigs != nil && !t.mark.WasSwitched() {
+			t.compareConfigs(s.journal, j.defaults, &s.findings)
+		}
 		if text := t.blocker(); text != "" {
 			t.blocked = true
 			s.findings.Add(migration.Blocker, text, t.name)
@@ -90,11 +48,12 @@ func (j *Job) checkTopics(ctx context.Context, s *survey) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.marks)) {
-		if s.byName[name] == nil && j.selects(name) {
+		if !s.sourceNames[name] && j.opts.selects(name) {
 			s.findings.Add(migration.Note, "Kafka no longer has the topic. Geminga keeps its copy.", name)
 		}
 	}
 	s.checkStarts(j.opts.AcceptGaps)
+	s.planDeletions()
 	return nil
 }
 
@@ -104,27 +63,27 @@ func (t *topic) blocker() string {
 	switch {
 	case !t.begun() && hasRecords:
 		return "Geminga has records under this name. Delete the topic there, or leave it out with --exclude if it is moved already."
-	case t.begun() && t.mark.Source != t.source:
+	case t.isReplaced():
 		return "Geminga has the copy of another topic of this name, or of an earlier one." + copyAgain
+	case t.mark.Closed == kafkaimport.Stopped:
+		return "The topic is stopped, and Kafka may lack its newest records. Run rollback."
+	case t.mark.Closed == kafkaimport.RolledBack:
+		return "The topic was rolled back, so its offsets differ between the clusters." + copyAgain
 	case t.mark.Switched:
 	case t.targetPartitions > len(t.partitions):
 		return "Geminga's topic has more partitions than Kafka's." + copyAgain
 	case slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.copied > p.end }):
-		return "Kafka has lost records that were copied, as after an unclean election."
+		return "Kafka lacks records that were copied: it has lost them in an unclean election, or the topic was created again." + copyAgain
 	}
 	return ""
 }
 
+// isReplaced reports that the topic on Kafka is another one than that which was copied.
+func (t *topic) isReplaced() bool { return t.begun() && t.mark.Source != t.source || t.recreated }
+
 // checkStarts finds the partitions in which Kafka has deleted records that were not copied yet.
 func (s *survey) checkStarts(acceptGaps bool) {
-	slowest := map[kafkaclient.Partition]int64{}
-	for _, g := range s.groups {
-		for name, c := range g.Offsets {
-			if least, known := slowest[name]; !known || c.Offset < least {
-				slowest[name] = c.Offset
-			}
-		}
-	}
+	slowest := slowestOf(s.groups)
 	for _, p := range s.partitions() {
 		allHaveRead := slowest[p.Partition] >= p.start
 		p.mayPass = allHaveRead || acceptGaps
@@ -151,7 +110,7 @@ func (j *Job) create(ctx context.Context, s *survey, validateOnly bool) error {
 			t.blocked = true
 			s.findings.Add(migration.Blocker, "Geminga refuses the topic. --exclude leaves it out.", err.Error())
 		case !validateOnly:
-			t.mark, t.targetPartitions = kafkaimport.Mark{Source: t.source}, n.Partitions
+			t.mark, t.targetPartitions, t.targetID = kafkaimport.Mark{Source: t.source}, n.Partitions, made[n.Name].ID
 		}
 	}
 	return nil
@@ -170,22 +129,21 @@ func (j *Job) copyTopics(ctx context.Context, s *survey) error {
 			s.findings.Add(migration.Blocker, "Geminga refuses a change of the topic.", err.Error())
 		}
 	}
-	return j.create(ctx, s, false)
+	if err := j.create(ctx, s, false); err != nil {
+		return err
+	}
+	entries := map[string]string{}
+	for _, t := range s.topics {
+		if t.mark.Copying() && !t.blocked {
+			entries[configsEntry(t.name)], j.active[t.targetID] = encode(t.configs), true
+		}
+	}
+	return s.journal.Set(ctx, entries)
 }
 
 func (j *Job) update(ctx context.Context, t *topic) error {
-	changes, mark := map[string]*string{}, kafkaimport.Mark{Source: t.source}
-	for name, c := range t.targetConfigs {
-		if _, wanted := t.configs[name]; c.Own && !wanted && !staysBehind(name) && c.Value != j.defaults[name] {
-			changes[name] = nil
-		}
-	}
-	for name, value := range t.configs {
-		if t.targetConfigs[name].Value != value {
-			changes[name] = &value
-		}
-	}
-	if !t.begun() {
+	changes, mark := maps.Clone(t.changes), kafkaimport.Mark{Source: t.source}
+	if !t.mark.Copying() { // it is taken over, or was cancelled
 		changes[kafkaimport.Config] = new(mark.String())
 	}
 	if len(changes) > 0 {

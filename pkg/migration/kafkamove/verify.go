@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"golang.org/x/sync/errgroup"
 
 	"geminga/pkg/kafkalog/kafkaimport"
 	"geminga/pkg/migration"
@@ -27,7 +25,7 @@ type Report struct {
 
 // Verify reads on both sides what Kafka has now, and compares each record.
 func (j *Job) Verify(ctx context.Context) (Report, error) {
-	s, goal, err := j.look(ctx)
+	s, goal, err := j.poll(ctx)
 	if err != nil {
 		return Report{}, err
 	}
@@ -53,24 +51,30 @@ func (j *Job) compareAll(ctx context.Context, parts []*partition) ([]outcome, er
 		all += p.stable - p.start
 	}
 	results, progress := make([]outcome, len(parts)), j.activity.Begin("Comparing", all)
-	streams, ctx := errgroup.WithContext(ctx)
-	var taken atomic.Int64
-	for range j.opts.Streams {
-		streams.Go(func() error {
-			c, err := j.opts.connect()
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			for i := taken.Add(1) - 1; i < int64(len(parts)) && err == nil; i = taken.Add(1) - 1 {
-				p := parts[i]
-				results[i], err = j.comparePartition(ctx, c, p)
-				progress.Add(p.stable - p.start)
-			}
+	return results, j.opts.inStreams(ctx, len(parts), func(ctx context.Context, c clients, i int) (err error) {
+		defer progress.Add(parts[i].stable - parts[i].start)
+		results[i], err = j.compareFromStart(ctx, c, *parts[i])
+		return err
+	})
+}
+
+// compareFromStart compares again if records seem to be missing while Kafka's start has moved past them. A copy that runs beside
+// may have deleted them on Geminga after they were read from Kafka.
+func (j *Job) compareFromStart(ctx context.Context, c clients, p partition) (outcome, error) {
+	for {
+		result, err := j.comparePartition(ctx, c, &p)
+		if err != nil || result.faults[lacking].count == 0 {
+			return result, err
+		}
+		err = j.opts.retry(ctx, func() error {
+			starts, err := c.kafka.Offsets(ctx, kafkaclient.Start, p.Partition)
+			p.start = starts[0]
 			return err
 		})
+		if err != nil || p.start <= result.faults[lacking].first {
+			return result, err
+		}
 	}
-	return results, streams.Wait()
 }
 
 func (j *Job) comparePartition(ctx context.Context, c clients, p *partition) (outcome, error) {
@@ -79,8 +83,7 @@ func (j *Job) comparePartition(ctx context.Context, c clients, p *partition) (ou
 		until = min(until, p.copied)
 	}
 	source := &fetcher{opts: &j.opts, client: c.kafka, at: p.at(p.start), until: until, compacted: p.topic.compacted}
-	target := &fetcher{opts: &j.opts, client: c.geminga, at: p.at(p.start), until: min(until, p.copied)}
-	target.at.TopicID = p.topic.targetID
+	target := &fetcher{opts: &j.opts, client: c.geminga, at: p.onTarget(p.start), until: min(until, p.copied)}
 	both := newComparison(p.topic.compacted)
 	if err := both.run(source.records(ctx), target.records(ctx)); err != nil || len(both.outdated) == 0 {
 		return both.outcome, err

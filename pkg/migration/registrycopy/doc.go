@@ -1,6 +1,12 @@
-// Package registrycopy copies the subjects of one schema registry into another, by Confluent's REST API. Each version keeps
-// its number and its id, since records name their schemas by that. Versions that are deleted softly are copied too, because old
-// records may still need them.
+// Package registrycopy copies the subjects of one schema registry into another, by Confluent's REST API. Each version keeps its
+// number and its id, since records name their schemas by the id. Soft-deleted versions are copied too, because old records may
+// still need them.
 //
-// It only reads the source. Compare says what the target lacks and Apply adds that, so a copy can be interrupted anywhere.
+//	Registry    is a client of one registry, built on franz-go's sr     registry.go, throttle.go
+//	lister      lists the versions of a registry with few requests      list.go
+//	Copier      compares two registries, and copies what one lacks      copy.go, configs.go, try.go
+//	Copier.Back copies the target's new versions into the source        back.go
+//
+// A copy can be interrupted anywhere. It notes in a Journal what it has copied, so that it never undoes what an operator has
+// changed in the target since.
 package registrycopy

@@ -1,20 +1,16 @@
 package registrycopy
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
-	"geminga/pkg/sys/jobs"
+	"github.com/twmb/franz-go/pkg/sr"
 )
 
 // Errors of requests.
@@ -26,85 +22,139 @@ var (
 )
 
 const (
-	pageSize       = 1000
-	maxAnswer      = 1 << 30
 	requestsAtOnce = 8
+
+	importMode    = "IMPORT"
+	readWriteMode = "READWRITE"
 )
 
-// Registry is a client of one.
-type Registry struct {
-	name, url, authorization string
-	http                     http.Client
+// Options say where a registry is.
+type Options struct {
+	Name          string // of its cluster, for errors
+	URL           string
+	TLS           *tls.Config
+	Authorization string        // the value of that header
+	Patience      time.Duration // how long a request waits for the rate limit
 }
 
-// New connects to nothing yet. name says in errors whose registry it is.
-func New(name, address string, config *tls.Config, authorization string) *Registry {
-	return &Registry{name + "'s schema registry", address, authorization, http.Client{
-		Timeout:   time.Minute,
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, MaxIdleConnsPerHost: requestsAtOnce},
-	}}
+// Registry is a client of one schema registry. It uses sr for the requests, and its own types for their bodies, because sr's
+// types drop the fields of metadata and rules that they do not know.
+type Registry struct {
+	name      string
+	client    *sr.Client
+	transport http.RoundTripper
+	lister    lister
+}
+
+// New connects to nothing yet. The caller closes the registry.
+func New(o Options) (*Registry, error) {
+	return newRegistry(o, &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, MaxIdleConnsPerHost: requestsAtOnce})
+}
+
+func newRegistry(o Options, transport http.RoundTripper) (_ *Registry, err error) {
+	r := &Registry{name: o.Name + "'s schema registry", transport: transport}
+	r.lister.registry = r
+	if _, err := url.Parse(o.URL); err != nil {
+		return nil, fmt.Errorf("the URL of %s is malformed", r.name) // err may show a password
+	}
+	authorize := func(req *http.Request) error {
+		if o.Authorization != "" {
+			req.Header.Set("Authorization", o.Authorization)
+		}
+		return nil
+	}
+	r.client, err = sr.NewClient(sr.URLs(o.URL), sr.UserAgent("geminga-migrate"), sr.PreReq(authorize),
+		sr.HTTPClient(&http.Client{Transport: &throttle{next: r.transport, patience: o.Patience}}))
+	return r, err
 }
 
 // Close closes the idle connections.
-func (r *Registry) Close() { r.http.CloseIdleConnections() }
+func (r *Registry) Close() { (&http.Client{Transport: r.transport}).CloseIdleConnections() }
 
 // Ping returns nil if the registry answers.
-func (r *Registry) Ping(ctx context.Context) error {
-	return r.do(ctx, http.MethodGet, "/config", nil, new(config))
-}
+func (r *Registry) Ping(ctx context.Context) error { return r.get(ctx, "/config", new(config)) }
 
-func (r *Registry) do(ctx context.Context, method, path string, body, answer any) error {
-	var content bytes.Buffer
-	if body != nil {
-		if err := json.NewEncoder(&content).Encode(body); err != nil {
-			return err
+// do takes a path with or without a query.
+func (r *Registry) do(ctx context.Context, method, target string, body, answer any) error {
+	u, err := url.Parse(target)
+	if err != nil {
+		return err
+	}
+	var text []byte
+	err = r.client.Do(sr.WithParams(ctx, sr.RawParams(u.Query())), method, u.EscapedPath(), body, &text)
+	if refusal, ok := errors.AsType[*sr.ResponseError](err); ok {
+		message := refusal.Message
+		if message == "" { // a proxy answers with a page
+			message = http.StatusText(refusal.StatusCode)
 		}
+		return fmt.Errorf("%s %s on %s: %w: %.500s", method, target, r.name, errorOf(refusal.StatusCode), message)
 	}
-	req, err := http.NewRequestWithContext(ctx, method, r.url+path, &content)
-	if err != nil {
-		return fmt.Errorf("the URL of %s is malformed", r.name) // it may hold a password
-	}
-	req.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
-	if r.authorization != "" {
-		req.Header.Set("Authorization", r.authorization)
-	}
-	resp, err := r.http.Do(req)
 	if err != nil {
 		return fmt.Errorf("%w from %s: %w", ErrUnreachable, r.name, err)
 	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	switch {
-	case err != nil:
-		return fmt.Errorf("%w from %s: %w", ErrUnreachable, r.name, err)
-	case resp.StatusCode >= http.StatusMultipleChoices:
-		refusal := struct{ Message string }{resp.Status}
-		_ = json.Unmarshal(text, &refusal) // a proxy answers with a page
-		return fmt.Errorf("%s %s on %s: %w: %.500s", method, path, r.name, errorOf(resp.StatusCode), refusal.Message)
-	case answer != nil && json.Unmarshal(text, answer) != nil:
-		return fmt.Errorf("%s does not answer %s as a schema registry does", r.name, path)
+	if answer != nil && json.Unmarshal(text, answer) != nil {
+		return fmt.Errorf("%s does not answer %s as a schema registry does", r.name, target)
 	}
 	return nil
 }
 
 func errorOf(status int) error {
 	switch {
-	case status == http.StatusNotFound:
+	case status == http.StatusNotFound || status == http.StatusMethodNotAllowed || status == http.StatusNotImplemented:
 		return errNotFound
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return ErrDenied
-	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout:
+	case status >= http.StatusInternalServerError || status == http.StatusRequestTimeout:
 		return ErrUnreachable
 	}
 	return errRefused
 }
 
+func isRefusal(err error) bool { return errors.Is(err, errRefused) || errors.Is(err, errNotFound) }
+
+func (r *Registry) get(ctx context.Context, path string, answer any) error {
+	return r.do(ctx, http.MethodGet, path, nil, answer)
+}
+
 // getIfSet leaves answer alone if there is no such thing.
 func (r *Registry) getIfSet(ctx context.Context, path string, answer any) error {
-	if err := r.do(ctx, http.MethodGet, path, nil, answer); !errors.Is(err, errNotFound) {
+	if err := r.get(ctx, path, answer); !errors.Is(err, errNotFound) {
 		return err
 	}
 	return nil
+}
+
+// mode returns the mode that a subject sets, or with "" that of the registry. It is empty if the subject sets none.
+func (r *Registry) mode(ctx context.Context, subject string) (string, error) {
+	var answer struct{ Mode string }
+	err := r.getIfSet(ctx, "/mode"+segment(subject), &answer)
+	return answer.Mode, err
+}
+
+// setMode removes a subject's mode if mode is empty.
+func (r *Registry) setMode(ctx context.Context, subject, mode string) error {
+	if mode != "" {
+		return r.do(ctx, http.MethodPut, "/mode"+segment(subject)+"?force=true", map[string]string{"mode": mode}, nil)
+	}
+	if err := r.do(ctx, http.MethodDelete, "/mode"+segment(subject), nil, nil); !errors.Is(err, errNotFound) {
+		return err
+	}
+	return nil
+}
+
+// register stores a version under its own number and id, which needs the mode IMPORT.
+func (r *Registry) register(ctx context.Context, v version) error {
+	path := "/subjects" + segment(v.Subject) + "/versions"
+	v.Subject = ""
+	return r.do(ctx, http.MethodPost, path, v, nil)
+}
+
+// segment is empty for the empty subject, which stands for the whole registry.
+func segment(subject string) string {
+	if subject == "" {
+		return ""
+	}
+	return "/" + url.PathEscape(subject)
 }
 
 // key names a version of a subject.
@@ -114,6 +164,10 @@ type key struct {
 }
 
 func (k key) String() string { return fmt.Sprintf("%s version %d", k.Subject, k.Version) }
+
+func (k key) path() string {
+	return fmt.Sprintf("/subjects%s/versions/%d", segment(k.Subject), k.Version)
+}
 
 type reference struct {
 	Name string `json:"name"`
@@ -131,93 +185,4 @@ type version struct {
 	RuleSet    json.RawMessage `json:"ruleSet,omitempty"`
 
 	deleted bool
-}
-
-// list ends at a page with nothing new, since a registry may shorten pages or not page at all.
-func (r *Registry) list(ctx context.Context, deleted bool) (map[key]version, error) {
-	all := map[key]version{}
-	for offset := 0; ; {
-		var page []version
-		path := fmt.Sprintf("/schemas?deleted=%t&offset=%d&limit=%d", deleted, offset, pageSize)
-		if err := r.do(ctx, http.MethodGet, path, nil, &page); err != nil {
-			return nil, err
-		}
-		before := len(all)
-		for _, v := range page {
-			all[v.key] = v
-		}
-		if len(all) == before {
-			return all, nil
-		}
-		offset += len(page)
-	}
-}
-
-func (r *Registry) versions(ctx context.Context) (map[key]version, error) {
-	all, err := r.list(ctx, true)
-	if err != nil {
-		return nil, err
-	}
-	live, err := r.list(ctx, false)
-	for k, v := range all {
-		_, isLive := live[k]
-		v.deleted = !isLive
-		all[k] = v
-	}
-	return all, err
-}
-
-func (k key) path() string {
-	return fmt.Sprintf("/subjects%s/versions/%d", segment(k.Subject), k.Version)
-}
-
-// segment is empty for the empty subject, which stands for the whole registry.
-func segment(subject string) string {
-	if subject == "" {
-		return ""
-	}
-	return "/" + url.PathEscape(subject)
-}
-
-// config is what a subject or the registry sets.
-type config map[string]any
-
-// rules are the part of a config that is copied, as a PUT names it.
-type rules struct {
-	Level     string `json:"compatibility,omitempty"`
-	Normalize bool   `json:"normalize,omitempty"`
-}
-
-// split also returns the names of the rest.
-func (c config) split() (r rules, others []string) {
-	for _, name := range slices.Sorted(maps.Keys(c)) {
-		switch value := c[name]; {
-		case name == "compatibilityLevel":
-			r.Level, _ = value.(string)
-		case name == "normalize":
-			r.Normalize = value == true
-		case value != nil && value != false:
-			others = append(others, name)
-		}
-	}
-	return r, others
-}
-
-func (r *Registry) configs(ctx context.Context, subjects []string) ([]config, error) {
-	all, errs := make([]config, len(subjects)), make([]error, len(subjects))
-	jobs.Some(len(subjects), requestsAtOnce, func(i int) { errs[i] = r.getIfSet(ctx, "/config"+segment(subjects[i]), &all[i]) })
-	return all, jobs.JoinFirstErrors(errs)
-}
-
-// SetImporting puts the registry into the mode IMPORT, in which it gives out no ids of its own, or takes it out of that.
-func (r *Registry) SetImporting(ctx context.Context, importing bool) error {
-	var now struct{ Mode string }
-	if err := r.do(ctx, http.MethodGet, "/mode", nil, &now); err != nil || (now.Mode == "IMPORT") == importing {
-		return err
-	}
-	mode := "READWRITE"
-	if importing {
-		mode = "IMPORT"
-	}
-	return r.do(ctx, http.MethodPut, "/mode?force=true", map[string]string{"mode": mode}, nil)
 }

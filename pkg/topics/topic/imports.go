@@ -17,7 +17,8 @@ import (
 
 // Errors of a topic that is moved from a Kafka.
 var (
-	ErrImporting    = fmt.Errorf("it is a copy from Kafka; until geminga migrate switch, producers are %w", refusal.ErrNotAllowed)
+	ErrImporting = fmt.Errorf("it is a copy from Kafka that is not switched, or whose migration was cancelled or rolled back, "+
+		"so producers are %w", refusal.ErrNotAllowed)
 	ErrNotImporting = errors.New("the topic is not being copied from this source")
 	ErrOwnMessages  = errors.New("the topic has messages that are not from the source")
 )
@@ -40,11 +41,12 @@ func (i *Importer) Import(s *kafkaimport.Checked, done func(end int64, err error
 	}
 	i.uses++
 	w := i.publisher
-	fits, start := s.After == int64(w.brokerEntry.next), int64(0)
+	closed := kafkaimport.ClosureOf(s.Source) != ""
+	fits, start := !closed && s.After == int64(w.brokerEntry.next), int64(0)
 	if fits && s.Start > s.After {
 		start = s.Start
 	}
-	if !i.managed.HasImports() || start > i.managed.Offsets().Start {
+	if !closed && !i.managed.HasImports() || start > i.managed.Offsets().Start {
 		again := i.untilClosed(func(error) { i.Import(s, done) })
 		i.managed.UseImports(start, func() {
 			i.kafka.offsets.log.SetStart(i.managed.Offsets().Start)
@@ -69,6 +71,7 @@ func (i *Importer) mayImport(source string) error {
 		return ErrNotImporting
 	case !i.termination.accepting() || i.log.Terminated():
 		return refusal.ErrTerminated
+	case kafkaimport.ClosureOf(source) != "": // nothing is stored
 	case !i.managed.HasImports() && i.publisher.brokerEntry.next > 0:
 		return ErrOwnMessages
 	}
