@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"sync"
 
 	"geminga/cmd/internal/daemon"
@@ -14,6 +15,7 @@ import (
 	"geminga/pkg/storage/bookie"
 	"geminga/pkg/storage/bookie/datadir"
 	"geminga/pkg/storage/bookie/fault"
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/vfs"
 	"geminga/pkg/sys/cluster"
 )
@@ -132,7 +134,7 @@ func (s *server) followGossip(ctx context.Context) {
 func (s *server) gossipOptions() cluster.Options {
 	return cluster.Options{
 		Name: s.bookie.BookieID(), Role: cluster.Bookie, Cluster: s.bookie.ClusterID(),
-		Services: map[string]string{"grpc": s.bookie.Address()},
+		Services: map[string]string{"grpc": s.bookie.Address(), cluster.ServiceFormat: strconv.Itoa(metadata.Format)},
 		UUID:     s.bookie.ClusterUUID(), Bind: s.conf.address(s.conf.gossip), Advertise: s.conf.gossipAdvertise(),
 		Join: s.conf.join, SecretKey: []byte(s.conf.gossipKey), Keyring: s.conf.links.Keyring(),
 		Logger: s.log, MeterProvider: s.tele.MeterProvider(),

@@ -21,16 +21,18 @@ func (s *server) join(ctx context.Context, bookies []string) {
 			return
 		}
 		if err := s.openGossip(); err != nil {
-			select {
-			case s.failed <- err:
-			case <-ctx.Done():
-			}
+			s.fail(ctx, err)
 			return
 		}
 		s.background.Go(func() { s.roster.Run(ctx) })
 		s.background.Go(func() { s.followBookies(ctx) })
 		s.background.Go(func() { s.members.WatchCutOff(ctx, s.client, s.broker.Ingress.SetCutOff, s.log) })
 	}
+	if err := s.raiseFormat(ctx); err != nil {
+		s.fail(ctx, err)
+		return
+	}
+	s.formatPending.Store(false)
 	s.logWhenReady(ctx, bookies)
 }
 

@@ -16,6 +16,9 @@ const leaderlessTimeout = 500 * time.Millisecond
 
 // checkReady is like ready, but if the metadata group has no leader it answers quickly and names the bookies.
 func (s *server) checkReady(ctx context.Context) error {
+	if s.formatPending.Load() {
+		return errFormatNotRaised
+	}
 	problem := s.client.Storage().Metadata.Problem
 	if problem == "" || s.client.CanCreate() == nil {
 		return s.ready(ctx)

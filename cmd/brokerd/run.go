@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geminga/cmd/internal/brokerconf"
@@ -29,6 +30,7 @@ import (
 	"geminga/pkg/security/origin"
 	"geminga/pkg/storage/bookie"
 	"geminga/pkg/storage/bookieclient"
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/clusteruuid"
 )
 
@@ -46,6 +48,7 @@ type server struct {
 	roster  *roster.Roster     // nil in a standalone
 
 	unknownSettings int
+	formatPending   atomic.Bool // until raiseFormat has succeeded
 
 	pulsar   *pulsar.Frontend
 	gateways gateways
@@ -144,7 +147,8 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	s.addTLS(&o, &front)
 	o.Authenticator, o.Transactions.Peers = s.authenticator, s.peers
 	o.Replication.Credentials, o.Replication.TLSFiles = s.credentials, s.conf.TLS.Client.Options()
-	o.Bookies, o.Store, o.Watch = s.client, &checkedStore{Client: s.client}, s.client.Watch
+	s.formatPending.Store(s.neededFormat() > metadata.FirstFormat)
+	o.Bookies, o.Store, o.Watch = s.client, &checkedStore{Client: s.client, needed: s.neededFormat()}, s.client.Watch
 	o.CommitTime, o.LastEntry = s.client.CommitTime, s.client.LastEntry
 	o.Standalone = s.standalone()
 	if !o.Standalone {

@@ -206,8 +206,10 @@ func (s *Server) servingOptions() serving.Options {
 }
 
 func (o *Options) ofTopics() serving.DynamicOptions {
+	ofTopic := o.Topic
+	ofTopic.Subscriptions.MaxMessageSize = o.MaxMessageSize
 	return serving.DynamicOptions{
-		Topic: o.Topic, PublishRate: o.Admission.TopicRate, SubscribeRate: o.Limits.SubscribeRate, MaxLoads: o.Limits.TopicLoads,
+		Topic: ofTopic, PublishRate: o.Admission.TopicRate, SubscribeRate: o.Limits.SubscribeRate, MaxLoads: o.Limits.TopicLoads,
 		MaxIdleTopics: o.Limits.IdleTopics, CopyEntries: o.Cache.CopyEntries,
 	}
 }

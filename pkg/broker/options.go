@@ -173,7 +173,7 @@ func (o *Options) CheckSettings() error {
 	}
 	check(o.Loops > 0, "numIOThreads is %d", o.Loops)
 	check(o.ExecutorThreads > 0, "numOrderedExecutorThreads is %d", o.ExecutorThreads)
-	check(o.MaxMessageSize >= 1024 && o.MaxMessageSize <= 1<<30, "maxMessageSize is %d", o.MaxMessageSize)
+	check(o.MaxMessageSize >= 1024 && o.MaxMessageSize <= entryformat.LargestMaxMessageSize, "maxMessageSize is %d", o.MaxMessageSize)
 	check(o.MaxPendingPublishRequestsPerConnection > 0, "maxPendingPublishRequestsPerConnection is %d",
 		o.MaxPendingPublishRequestsPerConnection)
 	check(o.DefaultNumberOfNamespaceBundles > 0 && o.DefaultNumberOfNamespaceBundles <= catalog.MaxBundles,

@@ -19,6 +19,7 @@ import (
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/log/backlogcache"
 	"geminga/pkg/log/entrycache"
+	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/topics/topic"
 )
@@ -160,8 +161,8 @@ func (c *Config) registerBroker(s *settings.Set) {
 			"share a sync; 0: never")
 	s.Int(&o.ExecutorThreads, "numOrderedExecutorThreads", 0, settings.Range{Min: 0, Max: 1024},
 		"executors of topics and subscriptions; 0: one per processor, at least 2").In("threads")
-	s.Int(&o.MaxMessageSize, "maxMessageSize", 5<<20, settings.Range{Min: 1024, Max: 5 << 20},
-		"largest payload of a message in bytes").In("bytes")
+	s.Int(&o.MaxMessageSize, "maxMessageSize", 5<<20, settings.Range{Min: 1024, Max: entryformat.LargestMaxMessageSize},
+		"largest payload of a message, and largest Kafka batch. Above 5242880, older builds are locked out of the cluster for good").In("bytes")
 	s.Int(&o.MaxPendingPublishRequestsPerConnection, "maxPendingPublishRequestsPerConnection", 1000,
 		settings.Range{Min: 1, Max: unlimited},
 		"unanswered sends of a connection from which on it is not read; again at half of it").In("messages")

@@ -1,9 +1,13 @@
 package membership
 
 import (
+	"cmp"
+	"strconv"
 	"strings"
 
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/storage/metadata"
+	"geminga/pkg/sys/cluster"
 )
 
 // What a broker's gossip says of it.
@@ -13,7 +17,7 @@ const (
 	serviceWeb         = "web"
 	servicePulsarTLS   = "ssl"
 	serviceWebTLS      = "https"
-	serviceACLs        = "a"  // set: it applies ACLs, stored users and quotas
+	serviceACLs        = "a"  // set: it applies ACLs, stored users and quotas; the value is the metadata.Format that it reads, or "1"
 	serviceSegments    = "g"  // set: it serves the segments of scalable topics
 	serviceStores      = "os" // only from a broker that has object stores
 )
@@ -34,7 +38,7 @@ func Services(self ownership.Member, webURL, webURLTLS string, hasStores bool) m
 		servicePulsarTLS:   shortenURL(self.TLSURL, self.ID),
 		serviceWebTLS:      shortenURL(webURLTLS, self.ID),
 	}
-	services[serviceACLs] = "1"
+	services[serviceACLs] = strconv.Itoa(metadata.Format) // a key of its own could exceed the 512 bytes
 	services[serviceSegments] = "1"
 	if hasStores {
 		services[serviceStores] = storesWithMarkers
@@ -71,4 +75,19 @@ func (m *Members) without(service string) (ids []string) {
 		}
 	}
 	return ids
+}
+
+// BelowFormat returns the live brokers and bookies whose builds do not read a metadata.Format. It reports false until gossip has had
+// time to find them all, and while it shows no bookie.
+func (m *Members) BelowFormat(format int) (names []string, known bool) {
+	if !m.Settled() {
+		return nil, false
+	}
+	for _, member := range m.Gossip().Members() {
+		known = known || member.Role == cluster.Bookie
+		if reads, _ := strconv.Atoi(cmp.Or(member.Services[cluster.ServiceFormat], member.Services[serviceACLs])); reads < format {
+			names = append(names, member.Name)
+		}
+	}
+	return names, known
 }

@@ -99,7 +99,7 @@ func (r *replicator) asPulsarEntry(s *session, at ledger.Position, entry []byte)
 	if translated != nil {
 		return translated, true
 	}
-	converted := kafkabatch.ToPulsar(entry)
+	converted := kafkabatch.ToPulsar(entry, r.manager.maxMessageSize)
 	if w.translator == nil {
 		w.translator = r.bridge().NewCopyTranslator(r.topic.name)
 	}

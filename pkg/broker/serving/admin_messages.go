@@ -93,7 +93,7 @@ func (m *Messages) ReadEntry(ctx context.Context, name naming.TopicName, ledgerI
 	case verdict == txnbuffer.IsAborted || !readable:
 		return parseHidden(payload, StoredEntry{Aborted: verdict == txnbuffer.IsAborted, Uncommitted: !readable})
 	}
-	return parseEntry(kafkabatch.ToPulsar(payload))
+	return parseEntry(kafkabatch.ToPulsar(payload, entryformat.MaxUncompressedSize))
 }
 
 // parseHidden completes an entry whose messages must not be shown.

@@ -58,7 +58,7 @@ func marked(d described, value string) kafkatest.Record {
 
 func converted(stamp kafkabatch.Stamp, records ...kafkatest.Record) []byte {
 	batch := kafkatest.Batch(records, func(b *kmsg.RecordBatch) { b.Attributes = int16(len(records) % 3) })
-	return kafkabatch.ToPulsar(kafkabatch.AppendEntry(nil, batch, stamp))
+	return kafkabatch.ToPulsar(kafkabatch.AppendEntry(nil, batch, stamp), 0)
 }
 
 // readAvro ignores bytes that are left over, as clients do.

@@ -112,7 +112,7 @@ func TestAppendTimeReplacesTheTimestamps(t *testing.T) {
 	}
 	entry := AppendEntry(nil, kafkatest.Batch(sample(), nil), Stamp{BaseOffset: 40, Now: 5000, LeaderEpoch: 7, AppendTime: true})
 	expectFetched(t, entry, 4, want)
-	expectFetched(t, ToPulsar(entry), 4, want)
+	expectFetched(t, ToPulsar(entry, 0), 4, want)
 }
 
 // pulsarMessages decodes an entry with the generated code, as Pulsar's Go client does.
@@ -164,12 +164,12 @@ func TestEveryCodecToPulsarAndBack(t *testing.T) {
 		if stored, _ := Stored(entry); !bytes.Equal(stored[atMagic:], batch[atMagic:]) {
 			t.Error("the batch is not stored as it came")
 		}
-		meta, got := pulsarMessages(t, ToPulsar(entry))
+		meta, got := pulsarMessages(t, ToPulsar(entry, 0))
 		if !slices.Equal(got, want) || meta.GetPartitionKey() != "k" || meta.GetNumMessagesInBatch() != 4 ||
 			meta.GetPublishTime() != 5000 {
 			t.Errorf("codec %d: %v %q", HeaderOf(batch).Codec, meta, got)
 		}
-		expectFetched(t, ToPulsar(entry), 4, sample())
+		expectFetched(t, ToPulsar(entry, 0), 4, sample())
 
 		thinned, err := Filter(entry, func(r Record) bool { return r.Index%2 == 0 })
 		if err != nil {
@@ -179,10 +179,10 @@ func TestEveryCodecToPulsarAndBack(t *testing.T) {
 		if b := expectFetched(t, thinned, 4, left); b.MaxTimestamp != 1000 || Codec(b.Attributes) != HeaderOf(batch).Codec {
 			t.Errorf("filtered: largest timestamp %d, attributes %d", b.MaxTimestamp, b.Attributes)
 		}
-		if _, got := pulsarMessages(t, ToPulsar(thinned)); !slices.Equal(got, []string{want[0], "out", want[2], "out"}) {
+		if _, got := pulsarMessages(t, ToPulsar(thinned, 0)); !slices.Equal(got, []string{want[0], "out", want[2], "out"}) {
 			t.Errorf("filtered: %q", got)
 		}
-		expectFetched(t, ToPulsar(thinned), 4, left)
+		expectFetched(t, ToPulsar(thinned, 0), 4, left)
 	}
 }
 
@@ -277,7 +277,7 @@ func TestHeadersThatAreNoTextBecomeBase64(t *testing.T) {
 		{Key: "id", Value: []byte{0, 0, 1, 0x90, 0xff}}, {Key: "text", Value: []byte("é")}, {Key: "id", Value: []byte("a")},
 		{Key: "bad\xff", Value: []byte("v")},
 	}
-	converted := ToPulsar(entryOf(kafkatest.Batch([]kafkatest.Record{{Value: []byte("v"), Headers: headers}}, nil)))
+	converted := ToPulsar(entryOf(kafkatest.Batch([]kafkatest.Record{{Value: []byte("v"), Headers: headers}}, nil)), 0)
 	_, got, err := kafkatest.Read(AppendFetched(nil, converted))
 	if err != nil {
 		t.Fatal(err)
@@ -296,7 +296,7 @@ func TestInflatingHasALimit(t *testing.T) {
 	for _, codec := range []Codec{Snappy, LZ4, Zstd} {
 		entry := entryOf(kafkatest.Batch(records, withCodec(codec)))
 		batch, _ := Stored(entry)
-		converted := ToPulsar(entry)
+		converted := ToPulsar(entry, 0)
 		meta, _ := pulsarMessages(t, converted)
 		if len(meta.Properties) != 1 || !strings.Contains(meta.Properties[0].GetValue(), "too large") ||
 			!bytes.HasSuffix(converted, batch) {
@@ -313,10 +313,10 @@ func decodeEverything(t *testing.T, b []byte) {
 		if _, err := Check(batch); err == nil {
 			LatestTime(batch, 0)
 			entry := entryOf(batch)
-			pulsarMessages(t, ToPulsar(entry))
+			pulsarMessages(t, ToPulsar(entry, 0))
 			Timestamps(entry, 0, func(int64, int64) {})
 			splitAll(entry)
-			WithBase64Keys(ToPulsar(entry))
+			WithBase64Keys(ToPulsar(entry, 0))
 			_, _ = Filter(entry, func(r Record) bool { return r.Key != nil })
 		}
 	}
@@ -332,7 +332,7 @@ func decodeEverything(t *testing.T, b []byte) {
 func fuzzSeeds() (seeds [][]byte) {
 	for c := range Zstd + 1 {
 		batch := kafkatest.Batch(sample()[1:], withCodec(c))
-		seeds = append(seeds, batch, entryformat.CutBrokerEntry(ToPulsar(entryOf(batch))))
+		seeds = append(seeds, batch, entryformat.CutBrokerEntry(ToPulsar(entryOf(batch), 0)))
 	}
 	return seeds
 }

@@ -74,6 +74,8 @@ func Shrink(entry []byte, most int) []byte {
 type Converted struct {
 	Messages []Message
 	Fault    error // why it has a whole record batch in place of messages
+	// MaxMessageSize is the broker's, or 0 for the default. Rewrite makes no batch that Pulsar clients would refuse.
+	MaxMessageSize int
 
 	entry  []byte
 	meta   pulsarpb.MessageMetadata
@@ -214,7 +216,10 @@ func (c *Converted) body(misfit []byte, withOriginals bool) []byte {
 	} else {
 		body, err = entryformat.Compress(kind, plain)
 	}
-	if err != nil || len(body) > max(maxPulsarBody, len(c.entry)) {
+	if isIncompressible(plain, body) {
+		c.meta.Compression, body = nil, plain
+	}
+	if err != nil || len(body) > max(entryformat.DefaultMaxMessageSize, c.MaxMessageSize, len(c.entry)) {
 		return nil
 	}
 	return body

@@ -157,7 +157,9 @@ func (s *Splitter) Key() []byte {
 }
 
 // ToPulsar is the function of that name for the open entry. It does not inflate the records again.
-func (s *Splitter) ToPulsar() []byte { return toPulsar(s.entry, s.body, nil, &s.converted) }
+func (s *Splitter) ToPulsar(maxMessageSize int) []byte {
+	return toPulsar(s.entry, s.body, nil, &s.converted, maxMessageSize)
+}
 
 // The fields of MessageMetadata that differ between a batch and the entry of one of its messages.
 const (

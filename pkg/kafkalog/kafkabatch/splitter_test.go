@@ -30,8 +30,8 @@ func TestSplitMessagesAreThoseOfTheirBatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, entry := range [][]byte{thinned, ToPulsar(thinned)} {
-			_, want := pulsarMessages(t, ToPulsar(thinned))
+		for _, entry := range [][]byte{thinned, ToPulsar(thinned, 0)} {
+			_, want := pulsarMessages(t, ToPulsar(thinned, 0))
 			keys, entries := splitAll(entry)
 			if wantKeys := []string{"[]byte{0x6b}", "[]byte{0xff, 0x0}", "[]byte(nil)"}; !slices.Equal(keys, wantKeys) {
 				t.Fatalf("codec %d: keys %v, want %v", c, keys, wantKeys)
@@ -54,7 +54,7 @@ func TestSplitMessagesAreThoseOfTheirBatch(t *testing.T) {
 }
 
 func TestKeysInBase64(t *testing.T) {
-	entry := WithBase64Keys(ToPulsar(entryOf(kafkatest.Batch(sample(), nil))))
+	entry := WithBase64Keys(ToPulsar(entryOf(kafkatest.Batch(sample(), nil)), 0))
 	_, got := pulsarMessages(t, entry)
 	want := []string{
 		`"aw=="/true 1000 100000 null=false`, `"/wA="/true 3000 0 null=false`, `""/true 900 0 null=true a="1" a="é"`,

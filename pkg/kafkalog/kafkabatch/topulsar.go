@@ -24,10 +24,8 @@ const UnconvertedProperty = "kafka.unconverted"
 // some of its clients fail on other bytes.
 const Base64Property = "kafka.base64"
 
-const (
-	compressAbove = 4 << 20 // records that came uncompressed stay so up to this size
-	maxPulsarBody = 5 << 20 // Pulsar's clients accept no more, unless the broker announces it
-)
+// compressAbove is the size up to which records that came uncompressed stay so.
+const compressAbove = 4 << 20
 
 // PulsarKey returns the partition key for a record's key. Pulsar's keys are text, so other bytes are encoded.
 func PulsarKey(key []byte) (text []byte, isBase64 bool) {
@@ -38,7 +36,8 @@ func PulsarKey(key []byte) (text []byte, isBase64 bool) {
 }
 
 // ToPulsar returns one of Kafka's entries as a batch of Pulsar's, in memory of its own. Other entries are returned as they are.
-func ToPulsar(entry []byte) []byte {
+// maxMessageSize is the broker's, or 0 for the default. Pulsar clients accept no larger batch.
+func ToPulsar(entry []byte, maxMessageSize int) []byte {
 	batch, ok := Stored(entry)
 	if !ok {
 		return entry
@@ -47,11 +46,11 @@ func ToPulsar(entry []byte) []byte {
 	defer f.close()
 	records, err := f.inflate(HeaderOf(batch).Codec, batch[headerSize:], MaxInflated)
 	scratch := make([]byte, 0, len(records)+len(records)/4)
-	return toPulsar(entry, records, err, &scratch)
+	return toPulsar(entry, records, err, &scratch, maxMessageSize)
 }
 
 // toPulsar takes the inflated records of the entry's batch, or the reason why there are none.
-func toPulsar(entry, records []byte, err error, scratch *[]byte) []byte {
+func toPulsar(entry, records []byte, err error, scratch *[]byte, maxMessageSize int) []byte {
 	batch, _ := Stored(entry)
 	info, hasOffsets := InfoOf(entry)
 	if !hasOffsets {
@@ -66,6 +65,9 @@ func toPulsar(entry, records []byte, err error, scratch *[]byte) []byte {
 	var body []byte
 	if err == nil {
 		body, err = pulsarBatch(batch, records, meta, scratch)
+	}
+	if err == nil && len(body) > max(entryformat.DefaultMaxMessageSize, maxMessageSize, len(batch)) {
+		err = fmt.Errorf("the converted batch has %d bytes, which is more than clients accept", len(body))
 	}
 	if err != nil {
 		meta, body = newMetadata(), batch
@@ -122,10 +124,16 @@ func pulsarBatch(batch, records []byte, meta *pulsarpb.MessageMetadata, scratch 
 		meta.Compression = pulsarpb.CompressionType_LZ4.Enum()
 		body, err = entryformat.Compress(pulsarpb.CompressionType_LZ4, body)
 	}
-	if len(body) > max(maxPulsarBody, len(batch)) {
-		return nil, fmt.Errorf("the converted batch has %d bytes, which is more than clients accept", len(body))
+	if isIncompressible(*scratch, body) {
+		meta.Compression = nil
+		return *scratch, nil
 	}
 	return body, err
+}
+
+// isIncompressible reports that a large body has grown by compression, as random bytes do. That could take it past the limit.
+func isIncompressible(plain, compressed []byte) bool {
+	return len(compressed) > len(plain) && len(compressed) > compressAbove
 }
 
 // appendGaps appends the slots of n records that compaction has removed.

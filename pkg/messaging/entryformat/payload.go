@@ -21,6 +21,9 @@ var (
 // DefaultMaxMessageSize is what Pulsar's clients assume until a broker tells them otherwise.
 const DefaultMaxMessageSize = 5 << 20
 
+// LargestMaxMessageSize is the highest maxMessageSize. With its metadata, such a message must fit into ledger.MaxEntryBytes.
+const LargestMaxMessageSize = 32 << 20
+
 const (
 	lengthSize       = 4 // of each u32
 	magicChecksum    = 0x0e01

@@ -19,6 +19,8 @@ import (
 type Options struct {
 	Enabled   bool                 // the broker serves the registry, so a topic's first schema makes a subject
 	Namespace naming.NamespaceName // of the topics that Kafka's clients name without one
+	// MaxMessageSize is the broker's, or 0 for the default.
+	MaxMessageSize int
 }
 
 // StrategyOf returns the strategy in force for a topic, or an error that does not pass if it has no namespace.
@@ -28,17 +30,19 @@ type StrategyOf func(context.Context, naming.TopicName) (policy.SchemaStrategy, 
 type Bridge struct {
 	Subjects *subjects.Registry
 
-	topics    *schema.Registry
-	strategy  StrategyOf
-	enabled   bool
-	forms     *schema.Cache[formKey, *form]
-	converted conversionCache
+	topics         *schema.Registry
+	strategy       StrategyOf
+	enabled        bool
+	maxMessageSize int
+	forms          *schema.Cache[formKey, *form]
+	converted      conversionCache
 }
 
 // New must be called before the registry of the topics is used.
 func New(o Options, meta *metastore.Store, topics *schema.Registry, strategy StrategyOf) *Bridge {
 	b := &Bridge{Subjects: subjects.New(meta, o.Namespace), topics: topics, strategy: strategy, enabled: o.Enabled}
 	b.forms = schema.NewCache[formKey, *form](formCacheSize)
+	b.maxMessageSize = o.MaxMessageSize
 	topics.Join(b)
 	return b
 }

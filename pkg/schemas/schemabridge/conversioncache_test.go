@@ -13,7 +13,7 @@ import (
 
 func entryAt(offset int64, value string) []byte {
 	batch := kafkatest.Batch([]kafkatest.Record{{Value: []byte(value)}}, nil)
-	return kafkabatch.ToPulsar(kafkabatch.AppendEntry(nil, batch, kafkabatch.Stamp{BaseOffset: offset}))
+	return kafkabatch.ToPulsar(kafkabatch.AppendEntry(nil, batch, kafkabatch.Stamp{BaseOffset: offset}), 0)
 }
 
 func shared(a, b []byte) bool { return &a[0] == &b[0] }

@@ -60,6 +60,7 @@ func (t *Translator) Translate(ctx context.Context, entries [][]byte) ([][]byte,
 	for i, entry := range entries {
 		var err error
 		if c := kafkabatch.ParseConverted(entry); c != nil {
+			c.MaxMessageSize = t.bridge.maxMessageSize
 			out[i], err = t.translateRecords(ctx, c)
 		} else {
 			out[i], err = t.checkVersion(ctx, entry)

@@ -5,11 +5,7 @@ import (
 	"fmt"
 
 	"geminga/pkg/storage/bookierpc"
-	"geminga/rpc/bookiepb"
 )
-
-// maxEntryBytes keeps the largest command within a message.
-const maxEntryBytes = bookiepb.MaxMessageSize / 2
 
 // Client talks to the bookies of one cluster. Make it with Open.
 type Client struct {

@@ -104,8 +104,8 @@ func (o *Options) Validate() error {
 	if o.RetryMax < o.RetryMin {
 		faults = append(faults, fmt.Errorf("RetryMax %v is below RetryMin %v", o.RetryMax, o.RetryMin))
 	}
-	if o.MaxBatchBytes < 1 || o.MaxBatchBytes > maxEntryBytes {
-		faults = append(faults, fmt.Errorf("MaxBatchBytes is %d, must be 1 to %d", o.MaxBatchBytes, maxEntryBytes))
+	if o.MaxBatchBytes < 1 || o.MaxBatchBytes > ledger.MaxEntryBytes {
+		faults = append(faults, fmt.Errorf("MaxBatchBytes is %d, must be 1 to %d", o.MaxBatchBytes, ledger.MaxEntryBytes))
 	}
 	if o.MaxMessagesInFlight < 1 {
 		faults = append(faults, fmt.Errorf("MaxMessagesInFlight is %d, must be positive", o.MaxMessagesInFlight))

@@ -70,7 +70,7 @@ func (c *Client) Append(ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryID
 		return
 	}
 	err := ledger.ErrShutdown
-	if slices.ContainsFunc(entries, func(p ledger.Payload) bool { return len(p.Data) > maxEntryBytes }) {
+	if slices.ContainsFunc(entries, func(p ledger.Payload) bool { return len(p.Data) > ledger.MaxEntryBytes }) {
 		err = ledger.ErrBadCommand
 	} else if s := c.streams.getOrStart(ref.Group); s != nil && s.enqueue(ref, epoch, first, entries, w) {
 		return

@@ -4,6 +4,9 @@ import (
 	"geminga/pkg/sys/sharedbuf"
 )
 
+// MaxEntryBytes is the size of the largest entry.
+const MaxEntryBytes = 33 << 20
+
 type (
 	// Payload is the immutable content of one entry.
 	Payload = sharedbuf.Payload

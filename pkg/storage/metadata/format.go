@@ -9,7 +9,7 @@ import (
 // Format is the version of all that the daemons of a cluster share: metadata records, the commands in Raft's logs, and what
 // brokers write into ledgers. A build must raise the field "format" of ClusterKey before it stores what an older one would
 // misread. A record without the field is of format 1.
-const Format = FormatWithStoreState
+const Format = FormatWithLargeEntries
 
 // The formats. A cluster has the lowest that its data allows, so that it can go back to an older build.
 const (
@@ -19,15 +19,25 @@ const (
 	FormatWithDenials = 2
 	// FormatWithStoreState has objects in another store or folder than its lists of ledgers and its UUID say. It is never lowered.
 	FormatWithStoreState = 3
+	// FormatWithLargeEntries may have entries of more than 7 MiB. An older bookie refuses those as a leader, and cannot send them to a
+	// follower that is behind. It is never lowered.
+	FormatWithLargeEntries = 4
 )
 
-// SetFormat returns what gives the item of ClusterKey a format: nothing, if it has that already, or one that is never lowered.
-func SetFormat(cluster Item, format int) []Operation {
+// FormatOf returns the format in the item of ClusterKey, which must have passed CheckFormat.
+func FormatOf(cluster Item) int {
 	var info ClusterInfo
-	_ = json.Unmarshal(cluster.Value, &info) // CheckFormat has seen it
-	if max(info.Format, FirstFormat) == format || info.Format >= FormatWithStoreState {
+	_ = json.Unmarshal(cluster.Value, &info) // a new cluster has none
+	return max(info.Format, FirstFormat)
+}
+
+// SetFormat returns what gives the item of ClusterKey a format: nothing, if it has that already, or a higher one that is never lowered.
+func SetFormat(cluster Item, format int) []Operation {
+	if have := FormatOf(cluster); have == format || have > format && have >= FormatWithStoreState {
 		return nil
 	}
+	var info ClusterInfo
+	_ = json.Unmarshal(cluster.Value, &info) // CheckFormat has seen it
 	info.Format = format
 	value, _ := json.Marshal(info)
 	return []Operation{Put(ClusterKey, value)}

@@ -29,6 +29,9 @@ type Member struct {
 	UUID        string            // of its cluster; "": it names none
 }
 
+// ServiceFormat is the entry of Services in which a bookie names the newest format of stored data that its build reads.
+const ServiceFormat = "format"
+
 // nameSeparator is between name and incarnation in gossip.
 const nameSeparator = "#"
 

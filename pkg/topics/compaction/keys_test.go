@@ -20,7 +20,9 @@ func fromKafka(key string, value []byte) []byte {
 }
 
 // replicated is a record of Kafka's that has gone through a Pulsar.
-func replicated(key string, value []byte) []byte { return kafkabatch.ToPulsar(fromKafka(key, value)) }
+func replicated(key string, value []byte) []byte {
+	return kafkabatch.ToPulsar(fromKafka(key, value), 0)
+}
 
 func fromPulsar(m *pulsarpb.MessageMetadata, value []byte) []byte {
 	m.ProducerName, m.SequenceId, m.PublishTime = new("p"), new(uint64(0)), new(uint64(1))

@@ -96,7 +96,7 @@ func (d *dispatcher) prepare(e *ledger.Entry, remembered []replayEntry) (info en
 	case len(remembered) > 0 && remembered[0].Messages > 0:
 		info = entryInfo{messages: remembered[0].Messages, hash: remembered[0].Hash}
 	case converts && !d.splitsBatches():
-		replacePayload(e, kafkabatch.ToPulsar(e.Payload.Data))
+		replacePayload(e, kafkabatch.ToPulsar(e.Payload.Data, d.opts.MaxMessageSize))
 		return d.inspect(e.Payload.Data)
 	default:
 		info = d.inspect(e.Payload.Data)
@@ -111,9 +111,9 @@ func (d *dispatcher) prepare(e *ledger.Entry, remembered []replayEntry) (info en
 // convert replaces one of Kafka's entries by a batch of Pulsar's, or by one message if it cannot be converted.
 func (d *dispatcher) convert(e *ledger.Entry, info *entryInfo) {
 	if info.unpacked {
-		replacePayload(e, d.unpacker.ToPulsar())
+		replacePayload(e, d.unpacker.ToPulsar(d.opts.MaxMessageSize))
 	} else {
-		replacePayload(e, kafkabatch.ToPulsar(e.Payload.Data))
+		replacePayload(e, kafkabatch.ToPulsar(e.Payload.Data, d.opts.MaxMessageSize))
 	}
 	info.messages = max(1, entryformat.LastBatchIndex(e.Payload.Data)+1)
 }

@@ -15,6 +15,7 @@ type Options struct {
 	DispatcherMaxReadBatchSize       int // most entries per read
 	DispatcherMaxReadSizeBytes       int // most bytes per read
 	DispatcherMaxRoundRobinBatchSize int // most entries to one consumer of a shared subscription before the next one's turn
+	MaxMessageSize                   int // the broker's, which bounds what Pulsar consumers accept; 0: the default
 
 	DispatchRatePerTopic        ratelimit.Rate    // all subscriptions of a topic together
 	DispatchRatePerSubscription ratelimit.Rate    // each subscription

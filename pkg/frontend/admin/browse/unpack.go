@@ -45,7 +45,7 @@ func (u *unpacked) parse(payload []byte) error {
 func (l *storedLog) unpack(ctx context.Context, e entry) (*unpacked, error) {
 	u := &unpacked{count: 1, work: len(e.payload)}
 	m := &u.meta
-	u.fault = u.parse(kafkabatch.ToPulsar(e.payload))
+	u.fault = u.parse(kafkabatch.ToPulsar(e.payload, entryformat.MaxUncompressedSize))
 	switch {
 	case l.whole.Hides(e.payload, e.position):
 		u.count = 0

@@ -214,8 +214,8 @@ func (g *Group) Commit(ctx context.Context, txn *metadata.Txn) (metadata.Outcome
 		return metadata.Outcome{}, err
 	}
 	b := txn.Encode()
-	if len(b) > g.opts.MaxCommandBytes {
-		return metadata.Outcome{}, fmt.Errorf("%w: %d bytes, at most %d", metadata.ErrTooLarge, len(b), g.opts.MaxCommandBytes)
+	if len(b) > g.opts.MaxMetadataCommandBytes {
+		return metadata.Outcome{}, fmt.Errorf("%w: %d bytes, at most %d", metadata.ErrTooLarge, len(b), g.opts.MaxMetadataCommandBytes)
 	}
 	if !g.IsReady() {
 		return metadata.Outcome{}, ledger.ErrNotLeader

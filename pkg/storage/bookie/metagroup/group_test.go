@@ -163,7 +163,7 @@ func TestMetadataOnAFullDiskIsAskedElsewhere(t *testing.T) {
 	}
 	g := &Group{
 		opts: &settings.Options{
-			MaxCommandBytes: 1 << 20, QueueTimeout: storagetest.Patience,
+			MaxMetadataCommandBytes: 1 << 20, QueueTimeout: storagetest.Patience,
 		}, reserve: &datadir.Reserve{}, slots: make(chan struct{}, 1),
 	}
 	g.Health, g.Wait, g.Stop = fault.NewHealth(nil), storagetest.Patience, make(chan struct{})

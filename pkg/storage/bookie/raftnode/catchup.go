@@ -12,6 +12,8 @@ const (
 	// aheadBytes and aheadEntries bound one call to a lagging follower.
 	aheadBytes   = 4 << 20
 	aheadEntries = 4096
+	// callBytes bounds every call that has more than one entry. Without it, a few of the largest entries would exceed a message.
+	callBytes = 16 << 20
 )
 
 type sizedLog interface {
@@ -58,6 +60,18 @@ func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 		return
 	}
 	a.fill(args, limit)
+}
+
+// limitBytes returns the first entries that fit into a call, and at least one.
+func limitBytes(entries []*raft.Log) []*raft.Log {
+	bytes := 0
+	for i, e := range entries {
+		bytes += len(e.Data)
+		if bytes > callBytes && i > 0 {
+			return entries[:i]
+		}
+	}
+	return entries
 }
 
 // refresh adds to a call what was stored and committed while it waited. The follower's log must match up to the call's start.

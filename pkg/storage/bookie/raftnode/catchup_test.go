@@ -235,3 +235,12 @@ func TestLaggingIsGivenUp(t *testing.T) {
 		want("b has all", 100)
 	})
 }
+
+func TestACallIsLimitedByBytes(t *testing.T) {
+	small, half, large := &raft.Log{Data: []byte("x")}, &raft.Log{Data: make([]byte, callBytes/2)}, &raft.Log{Data: make([]byte, callBytes+1)}
+	for want, entries := range [][]*raft.Log{nil, {large, small}, {small, half, half}, {small, small, small, large}} {
+		if got := len(limitBytes(entries)); got != want {
+			t.Errorf("a call has %d entries, want %d", got, want)
+		}
+	}
+}

@@ -131,6 +131,7 @@ func (t *Transport) appendWhenDue(id raft.ServerID, args *raft.AppendEntriesRequ
 	} else {
 		a.extend(id, args)
 	}
+	args.Entries = limitBytes(args.Entries)
 	err := t.appendEntries(id, args, resp)
 	accepted := err == nil && resp.Success
 	a.ended(id, args, accepted, err)

@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"geminga/pkg/observe/tracing"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/vfs"
 	"geminga/pkg/sys/selfreport"
 	"geminga/rpc/bookiepb"
@@ -50,13 +51,14 @@ type Options struct {
 	// SpreadAfter is how long all bookies must have answered before replicas and leaders are evened out; 0: never.
 	SpreadAfter time.Duration
 
-	MaxProposalBytes int           // default 1 MiB
-	MaxCommandBytes  int           // largest single command; default 7 MiB
-	MaxInFlight      int           // proposals of a group that wait for their commit; default 4
-	MaxQueueBytes    int           // appends of a group that wait to be proposed; default 32 MiB
-	RecentBytes      int           // newest entries of a group's log kept in memory; default 4 MiB
-	QueueTimeout     time.Duration // how long a stream waits for room in the queue before it is told OVERLOADED; default 1 s
-	ApplyTimeout     time.Duration // after which a proposal's outcome is unknown; default 10 s
+	MaxProposalBytes        int           // default 1 MiB
+	MaxCommandBytes         int           // largest command of a ledger group; by default it holds the largest entry
+	MaxMetadataCommandBytes int           // default 7 MiB
+	MaxInFlight             int           // proposals of a group that wait for their commit; default 4
+	MaxQueueBytes           int           // appends of a group that wait to be proposed; default 32 MiB
+	RecentBytes             int           // newest entries of a group's log kept in memory; default 4 MiB
+	QueueTimeout            time.Duration // how long a stream waits for room in the queue before it is told OVERLOADED; default 1 s
+	ApplyTimeout            time.Duration // after which a proposal's outcome is unknown; default 10 s
 	// a busy leader that applies nothing for this long fails; default 30 s, or twice Journal.WriteTimeout
 	StallTimeout    time.Duration
 	WatchBuffer     int    // events a watcher may be behind; default 8192
@@ -127,7 +129,8 @@ func (o *Options) EnsureDefaults() {
 	SetDefault(&o.ProbeInterval, time.Second)
 	SetDefault(&o.LeadAfter, 10*time.Second)
 	SetDefault(&o.MaxProposalBytes, 1<<20)
-	SetDefault(&o.MaxCommandBytes, 7<<20)
+	SetDefault(&o.MaxCommandBytes, ledger.MaxEntryBytes+1<<10)
+	SetDefault(&o.MaxMetadataCommandBytes, 7<<20)
 	SetDefault(&o.MaxInFlight, 4)
 	SetDefault(&o.MaxQueueBytes, 32<<20)
 	SetDefault(&o.RecentBytes, 4<<20)
@@ -186,10 +189,11 @@ func (o *Options) Validate() error {
 	bad(o.MinFreeSpaceLwm < o.MinFreeSpace, "MinFreeSpaceLwm %d is below MinFreeSpace %d", o.MinFreeSpaceLwm, o.MinFreeSpace)
 	bad(o.MaxInFlight < 1, "MaxInFlight %d is not positive", o.MaxInFlight)
 	bad(o.MaxProposalBytes < 4096, "MaxProposalBytes %d is below 4 KiB", o.MaxProposalBytes)
-	bad(o.MaxQueueBytes < o.MaxCommandBytes, "MaxQueueBytes %d is below MaxCommandBytes %d", o.MaxQueueBytes, o.MaxCommandBytes)
-	// A follower that lags gets MaxAppendEntries proposals in one message, and the library counts only their number.
-	perCall := o.Raft.MaxAppendEntries * max(o.MaxProposalBytes, o.MaxCommandBytes)
-	bad(perCall > bookiepb.MaxMessageSize-1<<20, "MaxAppendEntries × largest proposal = %d bytes does not fit a message of %d",
+	bad(o.MaxQueueBytes < o.MaxProposalBytes, "MaxQueueBytes %d is below MaxProposalBytes %d", o.MaxQueueBytes, o.MaxProposalBytes)
+	// A follower that lags gets MaxAppendEntries proposals in one message, and the library counts only their number. The calls of a
+	// ledger group are also limited by bytes, down to a single proposal.
+	perCall := max(o.Raft.MaxAppendEntries*o.MaxMetadataCommandBytes, o.MaxProposalBytes, o.MaxCommandBytes)
+	bad(perCall > bookiepb.MaxMessageSize-1<<20, "the largest call between replicas has %d bytes, and does not fit a message of %d",
 		perCall, bookiepb.MaxMessageSize)
 	bad(o.Raft.FollowerTimeout < o.Raft.PreferredTimeout, "FollowerTimeout %s is below PreferredTimeout %s",
 		o.Raft.FollowerTimeout, o.Raft.PreferredTimeout)
