@@ -153,7 +153,8 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	o.Standalone = s.standalone()
 	if !o.Standalone {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
-		o.Access.OlderBrokers = s.members.WithoutACLs
+		o.Access.OlderBrokers, o.Access.WithoutSubjects = s.members.WithoutACLs, s.members.WithoutContexts
+		o.Schemas.Registry.OlderBrokers = s.members.WithoutContexts
 		o.Scalable.Peers, o.Scalable.OlderBrokers = s.peers, s.members.WithoutSegments
 	}
 	o.Logger, o.MeterProvider = s.log, s.tele.MeterProvider()

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 
+	"geminga/cmd/internal/version"
 	"geminga/pkg/frontend/schemaregistry"
 	"geminga/pkg/observe/health"
 )
@@ -16,6 +17,7 @@ func (s *server) openSchemaRegistry() error {
 	h, err := schemaregistry.New(schemaregistry.Options{
 		Bridge: s.broker.Catalog.Schemas.Bridge, Authenticator: s.authenticator, Authorizer: s.broker.Catalog.Authorizer,
 		Origins: s.origins, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
+		ClusterID: s.kafkaClusterID, Version: version.ThisBuild().Version, Commit: version.ThisBuild().Commit,
 	})
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -120,10 +121,20 @@ func (s *Store) LowerFormat(ctx context.Context) error {
 	})
 }
 
+func (s *Store) checkBrokersRead(b acl.Binding) error {
+	if b.ResourceType != acl.Subject || s.opts.WithoutSubjects == nil {
+		return nil
+	}
+	if older := s.opts.WithoutSubjects(); len(older) > 0 {
+		return fmt.Errorf("%w (%s)", ErrOlderBroker, older[0])
+	}
+	return nil
+}
+
 // CreateACLs stores none if one is invalid or they are too many. That a binding exists is no error.
 func (s *Store) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
 	for _, b := range bindings {
-		if err := b.Validate(); err != nil {
+		if err := cmp.Or(b.Validate(), s.checkBrokersRead(b)); err != nil {
 			return err
 		}
 	}

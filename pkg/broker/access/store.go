@@ -53,6 +53,8 @@ type Options struct {
 	Home naming.NamespaceName // of the topics that ACLs name without one; public/default if it is not set
 	// OlderBrokers names the live brokers that know nothing of this package. It may be nil.
 	OlderBrokers func() []string
+	// WithoutSubjects names those that cannot read an ACL on a subject, and would then serve only superusers. It may be nil.
+	WithoutSubjects func() []string
 }
 
 // Store is a broker's copy of the records, and the way to change them. Any goroutine.

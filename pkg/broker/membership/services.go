@@ -68,6 +68,17 @@ func (m *Members) WithoutACLs() []string { return m.without(serviceACLs) }
 // WithoutSegments returns the ids of the brokers whose builds know no scalable topics.
 func (m *Members) WithoutSegments() []string { return m.without(serviceSegments) }
 
+// WithoutContexts returns the ids of the brokers whose builds know neither the contexts of the schema registry nor ACLs on subjects.
+// Those builds name no format.
+func (m *Members) WithoutContexts() (ids []string) {
+	for _, b := range m.gossiped() {
+		if value := b.Services[serviceACLs]; value == "" || value == "1" {
+			ids = append(ids, b.Name)
+		}
+	}
+	return ids
+}
+
 func (m *Members) without(service string) (ids []string) {
 	for _, b := range m.gossiped() {
 		if b.Services[service] == "" {

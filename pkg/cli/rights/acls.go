@@ -18,7 +18,7 @@ import (
 
 const (
 	operationsHelp = "The operations are read, write, create, delete, alter, describe, describe-configs, alter-configs and all."
-	resourceFlags  = "--topic, --group, --transactional-id or --cluster"
+	resourceFlags  = "--topic, --group, --transactional-id, --subject or --cluster"
 	// perRequest ACLs of the largest size fit into a request.
 	perRequest = 1000
 )

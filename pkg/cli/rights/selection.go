@@ -17,9 +17,9 @@ import (
 
 // selection is the flags that name resources.
 type selection struct {
-	topics, groups, transactionalIDs []string
-	cluster, prefix                  bool
-	host                             string
+	topics, groups, transactionalIDs, subjects []string
+	cluster, prefix                            bool
+	host                                       string
 }
 
 func (f *selection) addTo(cmd *cobra.Command) *cobra.Command {
@@ -28,6 +28,7 @@ func (f *selection) addTo(cmd *cobra.Command) *cobra.Command {
 		"a topic: tenant/namespace/topic, or a short name in the namespace of -n (default: that of Kafka clients)")
 	flags.StringArrayVar(&f.groups, "group", nil, "a Kafka group, and the subscriptions of that name")
 	flags.StringArrayVar(&f.transactionalIDs, "transactional-id", nil, "a transactional id")
+	flags.StringArrayVar(&f.subjects, "subject", nil, "a subject of the schema registry that is not named after a topic")
 	flags.BoolVar(&f.cluster, "cluster", false, "the cluster")
 	flags.StringVar(&f.host, "host", "", "the client's IP address; an ACL may also have a range of addresses")
 	return cmd
@@ -88,6 +89,9 @@ func (f *selection) patterns() (all []acl.Pattern) {
 	}
 	for _, name := range f.transactionalIDs {
 		all = append(all, acl.Pattern{ResourceType: acl.TransactionalID, PatternType: kind, Name: name})
+	}
+	for _, name := range f.subjects {
+		all = append(all, acl.Pattern{ResourceType: acl.Subject, PatternType: kind, Name: name})
 	}
 	if f.cluster {
 		all = append(all, acl.Pattern{ResourceType: acl.Cluster, PatternType: acl.Literal, Name: acl.ClusterName})

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
@@ -66,6 +68,12 @@ func (a *accessAPI) requestIn(query url.Values) (t acl.ResourceType, _ authz.Req
 	switch {
 	case err != nil:
 		return t, authz.Request{}, err
+	case t == acl.Subject && slices.Contains(t.Operations(), op):
+		name, err = subjects.ParseSubject(name)
+		if err != nil {
+			return t, authz.Request{}, fmt.Errorf("%w: %w", acl.ErrInvalid, err)
+		}
+		return t, subjects.NamesIn(a.store.Home()).Permission(op, name), nil
 	case need == "":
 		return t, authz.Request{}, fmt.Errorf("%w: the operations on a %s are %v", acl.ErrInvalid, t, t.Operations())
 	case t != acl.Topic:

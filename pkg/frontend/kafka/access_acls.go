@@ -40,7 +40,7 @@ func (c accessCall) DescribeACLs(ctx context.Context, req *kmsg.DescribeACLsRequ
 	var found []acl.Binding
 	err := cmp.Or(c.authorizeForACLs(ctx, authz.DescribeCluster), filter.Validate())
 	if err == nil {
-		found, err = c.Store.ACLs(ctx, filter.Matches)
+		found, err = c.Store.ACLs(ctx, func(b acl.Binding) bool { return b.ResourceType != acl.Subject && filter.Matches(b) })
 	}
 	resp := kmsg.NewPtrDescribeACLsResponse()
 	resp.ErrorCode, resp.ErrorMessage = accessResult(err)
@@ -129,7 +129,7 @@ func (c accessCall) DeleteACLs(ctx context.Context, req *kmsg.DeleteACLsRequest)
 
 func (c accessCall) deleteMatching(ctx context.Context, f *aclFilters) (found []acl.Binding, err error) {
 	if len(f.open) > 0 {
-		found, err = c.Store.ACLs(ctx, func(b acl.Binding) bool { return f.indexFor(b) >= 0 })
+		found, err = c.Store.ACLs(ctx, func(b acl.Binding) bool { return b.ResourceType != acl.Subject && f.indexFor(b) >= 0 })
 		if err != nil {
 			return nil, err
 		}

@@ -74,8 +74,8 @@ func TestVersionsAndIDs(t *testing.T) {
 		GET /subjects/s/versions/2/schema -> 200 "long"
 		GET /subjects/s/versions/0 -> 42202
 		GET /subjects/s/versions/4 -> 40402
-		GET /subjects/:.other:s/versions -> 42208
-		GET /schemas/ids/1?subject=:.other:s -> 42208
+		GET /subjects/:.other:s/versions -> 40401
+		GET /schemas/ids/1?subject=:.other:s -> 40403
 		GET /schemas/ids/1/subjects -> 200 ["a/b%.proto","s"]
 		GET /schemas/ids/2/versions -> 200 [{"subject":"s","version":2}]
 		GET /schemas/ids/4 -> 40403

@@ -328,7 +328,7 @@ func TestSubjectsOfDeletedTopics(t *testing.T) {
 	s.register("shared", "", `"int"`)
 	s.wants(200, "PUT", "/config/u-value", `{"compatibility":"NONE"}`)
 	expect(t, "deleting the namespace", s.Catalog.Namespaces.DeleteNamespace(t.Context(), defaultNamespace), nil)
-	expect(t, "what is left", fmt.Sprint(s.bridge.Subjects.Cached().Size), "{1 1 0 5}")
+	expect(t, "what is left", fmt.Sprint(s.bridge.Subjects.Cached().Size), "{1 1 0 5 0}")
 }
 
 func TestValidatingAllocatesNothing(t *testing.T) {

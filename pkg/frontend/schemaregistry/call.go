@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"geminga/pkg/schemas/subjects"
+	"geminga/pkg/security/acl"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/textfile"
@@ -28,20 +29,21 @@ type call struct {
 	query    url.Values
 	values   map[string]string // of the path
 	subject  string            // "": the path has none
+	context  string            // of a path below /contexts/{context}/, or ""
 	identity auth.Identity
 	changes  bool // it belongs into the audit log
 }
 
-// permission lets any role read the subjects that belong to no topic, since the readers of all topics share them.
+var operationTable = map[authz.Need]acl.Operation{
+	authz.Lookup: acl.Read, authz.Produce: acl.Write, authz.DeleteRecords: acl.Delete, authz.AlterConfigs: acl.AlterConfigs,
+}
+
 func (c *call) permission(need authz.Need, subject string) authz.Request {
-	topic, named := c.registry.TopicOf(subject)
-	switch {
-	case subject == "" || need == authz.AnyRole:
+	op, onSubject := operationTable[need]
+	if subject == "" || !onSubject {
 		return authz.Request{Need: need}
-	case need == authz.Lookup && !named:
-		return authz.Request{Need: authz.AnyRole}
 	}
-	return authz.OnTopic(need, topic, "")
+	return c.registry.Permission(op, subject)
 }
 
 func (c *call) authorize(need authz.Need, subject string) error {
@@ -55,6 +57,14 @@ func (c *call) shows(v *subjects.Version) bool {
 		wanted = v.Deleted
 	}
 	return wanted && c.Authorizer.AuthorizeByWatch(c.identity, c.permission(authz.Lookup, v.Subject)) == nil
+}
+
+// qualify gives a subject the context of the path, unless it names one itself.
+func (c *call) qualify(subject string) string {
+	if own, _ := subjects.SplitContext(subject); own != "" {
+		return subject
+	}
+	return c.context + subject
 }
 
 func (c *call) flag(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }

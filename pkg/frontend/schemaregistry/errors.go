@@ -64,7 +64,7 @@ type failure struct {
 	Message string `json:"message"`
 }
 
-// failureOf takes an error that it does not know for one that passes, as those of the metadata do.
+// failureOf takes an error that it does not know for a retryable one, as those of the metadata are.
 func failureOf(err error) failure {
 	for _, row := range codeTable {
 		if errors.Is(err, row.err) {

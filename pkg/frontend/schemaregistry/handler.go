@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"go.opentelemetry.io/otel/metric"
@@ -33,6 +34,10 @@ type Options struct {
 	Origins       *origin.Guard
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
+
+	// ClusterID returns the id by which Kafka clients know the cluster.
+	ClusterID       func(context.Context) string
+	Version, Commit string // of this build
 }
 
 // Handler serves all routes.
@@ -103,21 +108,41 @@ func (c *call) serve() (any, error) {
 	if err := c.identify(); err != nil {
 		return nil, err
 	}
-	r, values, err := routeOf(c.request.Method, c.request.URL)
+	parts, err := c.cutContext(segments(c.request.URL.EscapedPath()))
+	if err != nil {
+		return nil, err
+	}
+	r, values, err := routeOf(c.request.Method, parts)
 	if err != nil {
 		return nil, err
 	}
 	c.values = values
-	if name, ok := values["subject"]; ok {
-		c.subject, err = subjects.ParseSubject(name)
-		if err != nil {
-			return nil, err
+	switch name, named := values["subject"]; {
+	case strings.HasPrefix(r.path, "config") || strings.HasPrefix(r.path, "mode"):
+		c.subject, err = subjects.ParseScope(c.qualify(name))
+		if _, local := subjects.SplitContext(c.subject); local == "" && r.need == authz.AlterConfigs {
+			r.need = authz.Superuser // the settings of a context, as those of the registry, are for many teams
 		}
+	case named:
+		c.subject, err = subjects.ParseSubject(c.qualify(name))
+	}
+	if err != nil {
+		return nil, err
 	}
 	if err := c.authorize(r.need, c.subject); err != nil {
 		return nil, err
 	}
 	return r.serve(c)
+}
+
+// cutContext removes /contexts/{context} from the start of a path. With that as their base URL, clients need not know of contexts.
+func (c *call) cutContext(parts []string) (_ []string, err error) {
+	if len(parts) < 3 || parts[0] != "contexts" {
+		return parts, nil
+	}
+	name, _ := url.PathUnescape(parts[1]) // EscapedPath is well-formed
+	c.context, err = subjects.ParseScope(":." + strings.TrimPrefix(strings.Trim(name, ":"), ".") + ":")
+	return parts[2:], err
 }
 
 // identify also takes a token as the password of basic authentication, which is all that many clients have.

@@ -1,15 +1,45 @@
 package schemaregistry
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
 	"geminga/pkg/schemas/subjects"
 )
 
-// subjectPrefix removes the marks of all contexts and of the default one.
-func (c *call) subjectPrefix() string {
-	return strings.TrimPrefix(strings.TrimPrefix(c.query.Get("subjectPrefix"), ":*:"), ":.:")
+// matching yields the versions whose subjects begin with subjectPrefix. That is in the default context unless it has the mark of
+// another, or ":*:" for all. No prefix means all subjects.
+func (c *call) matching(s *subjects.State) iter.Seq[*subjects.Version] {
+	given := c.query.Get("subjectPrefix")
+	prefix, inAll := strings.CutPrefix(given, ":*:")
+	inAll = c.context == "" && (inAll || given == "")
+	prefix = strings.TrimPrefix(c.qualify(prefix), subjects.DefaultContext)
+	wanted, _ := subjects.SplitContext(prefix)
+	start := prefix
+	if inAll {
+		start = ""
+	}
+	return func(yield func(*subjects.Version) bool) {
+		for v := range s.Below(start) {
+			context, local := subjects.SplitContext(v.Subject)
+			if matches := inAll && strings.HasPrefix(local, prefix) || !inAll && context == wanted; matches && !yield(v) {
+				return
+			}
+		}
+	}
+}
+
+func listContexts(c *call) (any, error) {
+	s, err := c.registry.Fresh(c.ctx)
+	if err != nil {
+		return nil, err
+	}
+	names := []string{"."}
+	for _, context := range s.Contexts() {
+		names = append(names, strings.Trim(context, ":"))
+	}
+	return page(c, names)
 }
 
 func listSubjects(c *call) (any, error) {
@@ -18,7 +48,7 @@ func listSubjects(c *call) (any, error) {
 		return nil, err
 	}
 	var names []string
-	for v := range s.Below(c.subjectPrefix()) {
+	for v := range c.matching(s) {
 		if c.shows(v) && (!c.flag("deletedOnly") || s.Newest(v.Subject) == nil) {
 			names = append(names, v.Subject)
 		}
@@ -32,7 +62,7 @@ func listSchemas(c *call) (any, error) {
 		return nil, err
 	}
 	var versions []*subjects.Version
-	for v := range s.Below(c.subjectPrefix()) {
+	for v := range c.matching(s) {
 		switch n := len(versions); {
 		case !c.shows(v):
 		case c.flag("latestOnly") && n > 0 && versions[n-1].Subject == v.Subject:
@@ -93,12 +123,12 @@ func listVersionsOfSchema(c *call) (any, error) {
 
 func listHolders[T comparable](c *call, show func(*subjects.Version) T) (any, error) {
 	return c.find(func(s *subjects.State) (any, error) {
-		stored, err := c.schemaIn(s)
+		_, holders, err := c.schemaIn(s)
 		if err != nil {
 			return nil, err
 		}
 		var all []T
-		for v := range s.Holders(stored.ID) {
+		for _, v := range holders {
 			if c.shows(v) {
 				all = append(all, show(v))
 			}

@@ -1,6 +1,7 @@
 package schemaregistry
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -23,7 +24,9 @@ type described struct {
 
 // describe takes an empty version for none.
 func (c *call) describe(s *subjects.State, v *subjects.Version, stored *subjects.Schema) (described, error) {
-	d := described{v.Subject, v.Number, stored.ID, stored.GUID, stored.Content, v.Deleted}
+	d := described{v.Subject, v.Number, cmp.Or(v.ContextID, stored.ID), stored.GUID, stored.Content, v.Deleted}
+	context, _ := subjects.SplitContext(v.Subject)
+	d.References = subjects.ReferencesFor(context, d.References)
 	format := c.query.Get("format")
 	if format == "serialized" && d.Type == subjects.Protobuf || format == "resolved" && d.Type == subjects.Avro {
 		switch parsed, err := c.registry.Parse(c.ctx, s, stored); {
@@ -57,30 +60,52 @@ func (c *call) schemaName() (name schemaid.Name, guid schemaid.GUID) {
 	return 0, guid
 }
 
-func (c *call) schemaIn(s *subjects.State) (*subjects.Schema, error) {
-	name, guid := c.schemaName()
-	if stored := s.Schema(name); stored != nil && (!name.IsGUID() || stored.GUID == guid) {
-		return stored, nil
+// schemaIn returns the schema that the path names, and the versions that have it under that name. The parameter subject says in which
+// context an id is meant. A deserializer that knows no contexts gets the id of its subject in another one, if the default has none.
+func (c *call) schemaIn(s *subjects.State) (*subjects.Schema, []*subjects.Version, error) {
+	subject, err := subjects.ParseScope(c.qualify(c.query.Get("subject")))
+	if err != nil {
+		return nil, nil, err
 	}
-	return nil, fmt.Errorf("%w: %.40q", subjects.ErrNoSchema, c.values["id"]+c.values["guid"])
-}
-
-func getSchema(c *call) (any, error) {
-	if subject := c.query.Get("subject"); subject != "" && subject != ":.:" {
-		if _, err := subjects.ParseSubject(subject); err != nil { // in another context the id would mean something else
-			return nil, err
+	context, _ := subjects.SplitContext(subject)
+	name, guid := c.schemaName()
+	if v := s.ImportedFor(name, []string{subject}); v != nil {
+		context, _ = subjects.SplitContext(v.Subject)
+	}
+	switch stored := s.Schema(name); {
+	case name.IsGUID() && stored != nil && stored.GUID == guid:
+		return stored, slices.Collect(s.Holders(stored.ID)), nil
+	case name.IsGUID():
+	case context == "" && stored != nil:
+		return stored, s.HoldersIn("", stored.ID), nil
+	case context != "":
+		if holders := s.HoldersIn(context, int32(name)); len(holders) > 0 {
+			return s.SchemaOf(holders[0]), holders, nil
 		}
 	}
-	name, _ := c.schemaName()
-	s, err := c.registry.Having(c.ctx, name)
-	if err != nil {
-		return nil, err
+	return nil, nil, fmt.Errorf("%w: %.40q", subjects.ErrNoSchema, c.values["id"]+c.values["guid"])
+}
+
+// getSchema asks the metadata only for a schema that this broker does not know, or if an import into a context could matter.
+func getSchema(c *call) (any, error) {
+	get := func(s *subjects.State) (any, error) {
+		stored, holders, err := c.schemaIn(s)
+		if err != nil {
+			return nil, err
+		}
+		if len(holders) == 0 || c.values["guid"] != "" {
+			return c.describe(s, &subjects.Version{}, stored)
+		}
+		d, err := c.describe(s, holders[0], stored)
+		d.Subject, d.Version, d.Deleted = "", 0, false
+		return d, err
 	}
-	stored, err := c.schemaIn(s)
-	if err != nil {
-		return nil, err
+	if cached := c.registry.Cached(); cached.Size.ImportedInContexts == 0 {
+		if answer, err := get(cached); err == nil {
+			return answer, nil
+		}
 	}
-	return c.describe(s, &subjects.Version{}, stored)
+	return c.find(get)
 }
 
 // getVersion shows any role a version that a schema refers to, because that schema cannot be read without it.

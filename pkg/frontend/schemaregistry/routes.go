@@ -18,7 +18,9 @@ type route struct {
 // Lists leave out what the caller may not read. The handlers of the routes that are marked * ask for more.
 var routeTable = []route{
 	{"GET", "", authz.AnyRole, constant(struct{}{})},
-	{"GET", "contexts", authz.AnyRole, constant([]string{"."})},
+	{"GET", "contexts", authz.AnyRole, listContexts},
+	{"GET", "v1/metadata/id", authz.AnyRole, getClusterID},
+	{"GET", "v1/metadata/version", authz.AnyRole, getBuild},
 	{"GET", "schemas/types", authz.AnyRole, constant([]string{subjects.JSON, subjects.Protobuf, subjects.Avro})},
 	{"GET", "schemas", authz.AnyRole, listSchemas},
 	{"GET", "schemas/ids/{id}", authz.AnyRole, getSchema},
@@ -56,9 +58,8 @@ func constant(answer any) func(*call) (any, error) {
 	return func(*call) (any, error) { return answer, nil }
 }
 
-// routeOf ignores slashes that are doubled or at the end, which clients send. http.ServeMux would redirect those.
-func routeOf(method string, u *url.URL) (_ route, values map[string]string, err error) {
-	parts, err := segments(u.EscapedPath()), errNoRoute
+func routeOf(method string, parts []string) (_ route, values map[string]string, err error) {
+	err = errNoRoute
 	for _, r := range routeTable {
 		if values := match(segments(r.path), parts); values != nil && r.method == method {
 			return r, values, nil
@@ -69,6 +70,7 @@ func routeOf(method string, u *url.URL) (_ route, values map[string]string, err 
 	return route{}, nil, err
 }
 
+// segments ignores slashes that are doubled or at the end, which clients send. http.ServeMux would redirect those.
 func segments(path string) []string {
 	return strings.FieldsFunc(path, func(c rune) bool { return c == '/' })
 }

@@ -17,7 +17,10 @@ type mode struct {
 	Mode string `json:"mode"`
 }
 
-func (c *call) inherits() bool { return c.subject == "" || c.flag("defaultToGlobal") }
+// inherits reports whether the answer is what is in force. The settings of a context are asked for in place of the registry's.
+func (c *call) inherits() bool {
+	return c.subject == c.context || c.subject == "" || c.flag("defaultToGlobal")
+}
 
 func getConfig(c *call) (any, error) { return c.config(errNoLevel) }
 
@@ -91,4 +94,14 @@ func deleteMode(c *call) (any, error) {
 		return nil, err
 	}
 	return before, c.registry.SetMode(c.ctx, c.subject, "", false)
+}
+
+// getClusterID names the registry as Confluent's does by default, since tools use that name in their role bindings.
+func getClusterID(c *call) (any, error) {
+	clusters := map[string]string{"kafka-cluster": c.ClusterID(c.ctx), "schema-registry-cluster": "schema-registry"}
+	return map[string]any{"id": "", "scope": map[string]any{"path": []string{}, "clusters": clusters}}, nil
+}
+
+func getBuild(c *call) (any, error) {
+	return map[string]string{"version": c.Version, "commitId": c.Commit}, nil
 }

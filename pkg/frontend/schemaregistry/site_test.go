@@ -2,6 +2,7 @@ package schemaregistry
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"log/slog"
 	"net/http/httptest"
@@ -44,7 +45,7 @@ func (s site) another(change ...func(*brokertest.Options)) *site {
 	s.marker = s.bridge.NewMarker(topic)
 	s.handler = must(New(Options{
 		Bridge: s.bridge, Authenticator: s.Options.Authenticator, Authorizer: s.Catalog.Authorizer,
-		Logger: slog.New(slog.DiscardHandler),
+		Logger: slog.New(slog.DiscardHandler), ClusterID: func(context.Context) string { return "id" }, Version: "1.2.3",
 	}))
 	return &s
 }

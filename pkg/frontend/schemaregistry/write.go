@@ -17,7 +17,7 @@ func (c *call) withCandidate(use func(*subjects.State, *subjects.Candidate) (any
 	}
 	return c.find(func(s *subjects.State) (any, error) {
 		for _, r := range req.References {
-			subject, err := subjects.ParseSubject(r.Subject)
+			subject, err := subjects.ParseReference(r.Subject, c.subject)
 			if v, _ := s.Version(subject, r.Version, true); err == nil && (v == nil || !s.IsReferenced(v)) {
 				err = c.authorize(authz.Lookup, subject)
 			}

@@ -27,6 +27,7 @@ import (
 )
 
 const (
+	metaPath     = "confluent/meta.proto"
 	typesHeading = `syntax = "proto3"; package confluent.type; `
 	decimalFile  = typesHeading + `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`
 )
@@ -35,7 +36,7 @@ var confluentTable = map[string]string{
 	"confluent/type/decimal.proto":  decimalFile,
 	"confluent/types/decimal.proto": decimalFile, // as Python's client names it
 	"confluent/type/variant.proto":  typesHeading + `message Variant { bytes metadata = 1; bytes value = 2; }`,
-	"confluent/meta.proto": `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
+	metaPath: `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
 		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
 		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
 		extend google.protobuf.MessageOptions { Meta message_meta = 1088; }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -19,7 +20,7 @@ func (f *File) Identity() (exact, loose string) {
 	slices.Sort(d.Dependency)
 	normalizeFields(d.Extension)
 	normalizeMessages(d.MessageType)
-	b := marshal(d)
+	b := append(marshal(d), f.lossyText...)
 	loose = string(b)
 	for _, m := range f.Messages() {
 		b = fmt.Append(b, m.Path)
@@ -122,14 +123,26 @@ func oneofOf(f protoreflect.FieldDescriptor) protoreflect.Name {
 	return f.ContainingOneof().Name()
 }
 
+// checkKept lets a reader lack a field of a oneof only if it lacks that whole oneof, under any name. Otherwise it would take a
+// message with that field for one in which no case is set.
 func checkKept(reader protoreflect.MessageDescriptor, r, w protoreflect.FieldDescriptor) error {
 	switch oneof := oneofOf(w); {
-	case r == nil && w.Cardinality() == protoreflect.Required:
+	case r != nil:
+	case w.Cardinality() == protoreflect.Required:
 		return errors.New("it is required, and the reader lacks it")
-	case oneof != "" && oneofOf(r) != oneof && reader.Oneofs().ByName(oneof) != nil:
-		return fmt.Errorf("the reader's oneof %s lacks it", oneof)
+	case oneof != "" && (reader.Oneofs().ByName(oneof) != nil || hasAnyOf(reader, w.ContainingOneof().Fields())):
+		return fmt.Errorf("it is in the oneof %s, and the reader lacks it", oneof)
 	}
 	return nil
+}
+
+func hasAnyOf(m protoreflect.MessageDescriptor, fields protoreflect.FieldDescriptors) bool {
+	for i := range fields.Len() {
+		if m.Fields().ByNumber(fields.Get(i).Number()) != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // sameEncodingTable has one kind for all that can be read as each other.
@@ -141,6 +154,11 @@ var sameEncodingTable = map[protoreflect.Kind]protoreflect.Kind{
 	protoreflect.Sfixed64Kind: protoreflect.Fixed64Kind,
 }
 
+// nameInFile leaves out the package, so that an imported message may move to another. Its fields are compared in any case.
+func nameInFile(m protoreflect.MessageDescriptor) string {
+	return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
+}
+
 func checkType(r, w protoreflect.FieldDescriptor) error {
 	if r == nil {
 		return nil
@@ -149,10 +167,12 @@ func checkType(r, w protoreflect.FieldDescriptor) error {
 	case kind != cmp.Or(sameEncodingTable[w.Kind()], w.Kind()):
 		return fmt.Errorf("%s cannot be read as %s", w.Kind(), r.Kind())
 	case r.IsMap() && w.IsMap():
-	case r.Message() != nil && r.Message().FullName() != w.Message().FullName():
+	case r.Message() != nil && nameInFile(r.Message()) != nameInFile(w.Message()):
 		return fmt.Errorf("%s cannot be read as %s", w.Message().FullName(), r.Message().FullName())
 	case r.Message() == nil && kind != protoreflect.BytesKind && w.IsList() && !r.IsList():
 		return errors.New("repeated numbers cannot be read as one")
+	case r.Message() == nil && kind != protoreflect.BytesKind && w.HasOptionalKeyword() && r.IsList():
+		return errors.New("an optional number cannot become a repeated one")
 	}
 	return nil
 }

@@ -29,13 +29,33 @@ const (
 var ErrNoImport = errors.New("it is imported, and was not given")
 
 // File is a compiled file with its imports. It never changes.
-type File struct{ descriptor protoreflect.FileDescriptor }
+type File struct {
+	descriptor protoreflect.FileDescriptor
+	// lossyText is the source if options had to be left out to compile it. It tells two such files apart.
+	lossyText string
+}
 
 // Compile takes a file and its imports, each as text or as a FileDescriptorProto in Base64. imports may be nil.
+// It also takes the texts that protoc refuses and Confluent's registry accepts; see lenient.go.
 func Compile(path, source string, imports func(path string) (string, error)) (*File, error) {
+	f, strictErr := compile(path, source, imports, strict)
+	if strictErr == nil {
+		return f, nil
+	}
+	if f, err := compile(path, source, imports, repairing); err == nil {
+		return f, nil
+	}
+	if f, err := compile(path, source, imports, withoutCustomOptions); err == nil {
+		f.lossyText = source
+		return f, nil
+	}
+	return nil, strictErr
+}
+
+func compile(path, source string, imports func(path string) (string, error), how leniency) (*File, error) {
 	find := func(wanted string) (none protocompile.SearchResult, _ error) {
 		if wanted == path {
-			return read(path, source)
+			return read(path, source, how)
 		}
 		if found, ok := builtIn(wanted); ok {
 			return found, nil
@@ -47,7 +67,7 @@ func Compile(path, source string, imports func(path string) (string, error)) (*F
 		if err != nil {
 			return none, fmt.Errorf("%.200s: %w", wanted, err)
 		}
-		return read(wanted, imported)
+		return read(wanted, imported, how)
 	}
 	compiler := protocompile.Compiler{Resolver: protocompile.ResolverFunc(find), MaxParallelism: 1}
 	files, err := compiler.Compile(context.Background(), path)
@@ -60,15 +80,20 @@ func Compile(path, source string, imports func(path string) (string, error)) (*F
 		return nil, err
 	}
 	descriptor, err := checked.FindFileByPath(path)
-	return &File{descriptor}, err
+	return &File{descriptor: descriptor}, err
 }
 
 // IsSerialized tells a descriptor from text, in which every statement has one of these signs.
 func IsSerialized(source string) bool { return !strings.ContainsAny(source, ";{ ") }
 
-func read(path, source string) (found protocompile.SearchResult, _ error) {
+func read(path, source string, how leniency) (found protocompile.SearchResult, _ error) {
 	if !IsSerialized(source) {
-		return protocompile.SearchResult{Source: strings.NewReader(source)}, checkLimits(source)
+		err := checkLimits(source)
+		if how == strict || err != nil {
+			return protocompile.SearchResult{Source: strings.NewReader(source)}, err
+		}
+		found.Proto, err = parseLeniently(path, source, how)
+		return found, err
 	}
 	found.Proto = &descriptorpb.FileDescriptorProto{}
 	b, err := base64.StdEncoding.DecodeString(source)
@@ -169,7 +194,7 @@ func (f *File) Imports() (files []*File) {
 	for i := range f.descriptor.Imports().Len() {
 		imported := f.descriptor.Imports().Get(i).FileDescriptor
 		if _, known := builtIn(imported.Path()); !known {
-			files = append(files, &File{imported})
+			files = append(files, &File{descriptor: imported})
 		}
 	}
 	return files

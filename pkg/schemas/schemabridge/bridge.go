@@ -21,9 +21,11 @@ type Options struct {
 	Namespace naming.NamespaceName // of the topics that Kafka's clients name without one
 	// MaxMessageSize is the broker's, or 0 for the default.
 	MaxMessageSize int
+	// OlderBrokers is that of subjects.Registry.
+	OlderBrokers func() []string
 }
 
-// StrategyOf returns the strategy in force for a topic, or an error that does not pass if it has no namespace.
+// StrategyOf returns the strategy in force for a topic, or an error that is not retryable if it has no namespace.
 type StrategyOf func(context.Context, naming.TopicName) (policy.SchemaStrategy, error)
 
 // Bridge joins the two registries. Any goroutine may call it, and the methods with a context block.
@@ -42,7 +44,7 @@ type Bridge struct {
 func New(o Options, meta *metastore.Store, topics *schema.Registry, strategy StrategyOf) *Bridge {
 	b := &Bridge{Subjects: subjects.New(meta, o.Namespace), topics: topics, strategy: strategy, enabled: o.Enabled}
 	b.forms = schema.NewCache[formKey, *form](formCacheSize)
-	b.maxMessageSize = o.MaxMessageSize
+	b.maxMessageSize, b.Subjects.OlderBrokers = o.MaxMessageSize, o.OlderBrokers
 	topics.Join(b)
 	return b
 }

@@ -138,7 +138,7 @@ func (m *Marker) prefixOfVersion(ctx context.Context, v *version, value []byte) 
 		defer cancel()
 		e := export{Bridge: m.bridge, topic: wholeTopic(m.id), subject: m.subject.Subject, hidden: true}
 		v.prefix, err = e.run(ctx, v.Schema)
-		if err := passing(err); err != nil {
+		if err := ifRetryable(err); err != nil {
 			return nil, err
 		}
 		v.marked = true

@@ -35,7 +35,7 @@ func (b *Bridge) Adding(ctx context.Context, id schema.ID, added schema.Schema, 
 	if _, err = e.run(ctx, added); isAny(err, subjects.ErrIncompatible, subjects.ErrNotPermitted, subjects.ErrFull) {
 		return fmt.Errorf("%w: the subject %q refuses it: %w", schema.ErrIncompatible, e.subject, err)
 	}
-	return passing(err)
+	return ifRetryable(err)
 }
 
 // export gives a version of a topic's schema an id.

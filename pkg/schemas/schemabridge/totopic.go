@@ -37,7 +37,7 @@ func (b *Bridge) Register(ctx context.Context, subject string, c *subjects.Candi
 // CheckWithTopic applies the topic's strategy if Pulsar's clients have given it a version: their consumers rely on that.
 func (b *Bridge) CheckWithTopic(ctx context.Context, subject string, c *subjects.Candidate) error {
 	topic, ok := b.topicOf(subject)
-	if !ok {
+	if !ok || c.Parsed == nil {
 		return nil
 	}
 	all, err := b.topics.All(ctx, schema.IDOf(topic))
@@ -46,7 +46,7 @@ func (b *Bridge) CheckWithTopic(ctx context.Context, subject string, c *subjects
 	}
 	strategy, err := b.strategy(ctx, topic)
 	if err != nil {
-		return passing(err)
+		return ifRetryable(err)
 	}
 	if err := b.topics.CheckUpdate(ctx, schema.IDOf(topic), forTopic(c.Parsed, all), strategy); err != nil {
 		return fmt.Errorf("the topic %s has a schema for Pulsar's clients: %w", topic, err)
@@ -54,8 +54,8 @@ func (b *Bridge) CheckWithTopic(ctx context.Context, subject string, c *subjects
 	return nil
 }
 
-// passing drops an error that a second attempt would meet again.
-func passing(err error) error {
+// ifRetryable drops an error that a second attempt would meet again.
+func ifRetryable(err error) error {
 	if metastore.RetryableLocally(err) {
 		return err
 	}
@@ -93,7 +93,7 @@ func (b *Bridge) adopt(ctx context.Context, s *subjects.State, topic naming.Topi
 		return nil
 	}
 	if _, err := b.strategy(ctx, topic); err != nil { // without a namespace, nothing would ever delete the schema
-		return passing(err)
+		return ifRetryable(err)
 	}
 	earlier, err := b.topics.All(ctx, schema.IDOf(topic))
 	if err != nil {
@@ -108,7 +108,7 @@ func (b *Bridge) adopt(ctx context.Context, s *subjects.State, topic naming.Topi
 		if err == nil && parsed.JSON == nil {
 			err = b.topics.Adopt(ctx, schema.IDOf(topic), forTopic(parsed, earlier), s.SchemaOf(v).GUID.String())
 		}
-		if err != nil && !errors.Is(err, schema.ErrInvalid) {
+		if err != nil && !errors.Is(err, schema.ErrInvalid) && !errors.Is(err, subjects.ErrInvalid) {
 			return err
 		}
 	}
@@ -150,7 +150,7 @@ func (b *Bridge) AdmitsConsumer(ctx context.Context, topic naming.TopicName, dec
 	}
 	switch parsed, err := b.Subjects.Parse(ctx, s, s.SchemaOf(v)); {
 	case err != nil:
-		return false, err
+		return false, ifRetryable(err)
 	case parsed.Protobuf != nil:
 		wanted := declared.RootMessage()
 		return slices.ContainsFunc(parsed.Protobuf.Messages(), func(m protofile.Message) bool { return m.Name == wanted }), nil
@@ -175,6 +175,9 @@ func (b *Bridge) JSONSchemaOf(ctx context.Context, topic naming.TopicName) (none
 		return none, schema.ErrNotFound
 	}
 	parsed, err := b.Subjects.Parse(ctx, s, s.SchemaOf(v))
+	if errors.Is(err, subjects.ErrInvalid) {
+		return none, schema.ErrNotFound
+	}
 	if err != nil {
 		return none, err
 	}

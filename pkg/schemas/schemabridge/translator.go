@@ -149,6 +149,9 @@ func (t *Translator) translate(ctx context.Context, c *kafkabatch.Converted) (_ 
 
 // schemaNamed returns nil if there is none. A record can reach a broker before the watch has brought its schema.
 func (t *Translator) schemaNamed(ctx context.Context, name schemaid.Name) (_ *subjects.Schema, err error) {
+	if v := t.state.ImportedFor(name, t.names); v != nil {
+		return t.state.SchemaOf(v), nil
+	}
 	if stored := t.state.Schema(name); stored != nil || t.isFresh {
 		return stored, nil
 	}

@@ -47,7 +47,7 @@ func (t *Translator) writerOf(ctx context.Context, stored *subjects.Schema, mark
 	if t.writers[key] == nil {
 		w, err := t.newWriter(ctx, key)
 		if err != nil {
-			return nil, nil, passing(err)
+			return nil, nil, ifRetryable(err)
 		}
 		t.writers[key] = w
 	}
@@ -61,7 +61,7 @@ func (t *Translator) pathsIn(ctx context.Context, stored *subjects.Schema) ([][]
 	}
 	parsed, err := t.bridge.Subjects.Parse(ctx, t.state, stored)
 	if err != nil {
-		return nil, passing(err)
+		return nil, ifRetryable(err)
 	}
 	for _, m := range parsed.Protobuf.Messages() {
 		paths = append(paths, m.Path)

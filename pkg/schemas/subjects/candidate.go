@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,6 +32,8 @@ type Request struct {
 
 // Candidate is a valid Request. It is for one goroutine.
 type Candidate struct {
+	// Parsed is nil for a schema that is not valid here, and that another registry has stored. Such a schema can be imported, found and
+	// served. It cannot be compared, and the brokers decode no record with it.
 	Parsed *Parsed
 	Schema Schema // without an id, unless it is imported
 
@@ -41,7 +44,7 @@ type Candidate struct {
 }
 
 // Prepare parses a request.
-func (r *Registry) Prepare(ctx context.Context, s *State, req Request) (_ *Candidate, err error) {
+func (r *Registry) Prepare(ctx context.Context, s *State, req Request) (*Candidate, error) {
 	c := &Candidate{
 		Schema:    Schema{Content: req.Content, ID: max(0, req.ID), Imported: req.ID > 0},
 		version:   Version{Subject: req.Subject, Number: max(0, req.Version)},
@@ -58,12 +61,8 @@ func (r *Registry) Prepare(ctx context.Context, s *State, req Request) (_ *Candi
 	if err := cmp.Or(c.pinReferences(s), sortObject(&own.Metadata, "metadata"), sortObject(&own.RuleSet, "ruleSet")); err != nil {
 		return nil, err
 	}
-	c.Parsed, err = r.parser.parse(ctx, s, own)
-	if err != nil {
+	if err := c.parse(ctx, r.parser, s); err != nil {
 		return nil, err
-	}
-	if err := c.identify(); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if own.Imported {
 		own.GUID = cmp.Or(req.GUID, own.GUID)
@@ -71,11 +70,40 @@ func (r *Registry) Prepare(ctx context.Context, s *State, req Request) (_ *Candi
 	return c, nil
 }
 
+// parse also identifies the schema. It lets one through that does not parse if that is imported, or if the subject has imported it.
+func (c *Candidate) parse(ctx context.Context, p *parser, s *State) (err error) {
+	given := c.Schema
+	c.Parsed, err = p.parse(ctx, s, &c.Schema)
+	if err == nil {
+		if err = c.identify(); err != nil {
+			err = fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+	}
+	if !errors.Is(err, ErrInvalid) {
+		return err
+	}
+	c.Parsed, c.Schema = nil, given
+	text := bytes.NewBufferString("unparsed ")
+	if json.Compact(text, []byte(given.Text)) != nil {
+		text.WriteString(strings.TrimSpace(given.Text))
+	}
+	c.Schema.Digest, c.Schema.GUID = given.digestWith(text.String()), given.guid()
+	c.Schema.Normal = c.Schema.Digest
+	if given.Imported || c.Find(s, true) != nil {
+		return nil
+	}
+	return err
+}
+
 func (c *Candidate) pinReferences(s *State) error {
 	c.Schema.References = slices.Clone(c.Schema.References)
 	for i := range c.Schema.References {
 		r := &c.Schema.References[i]
-		v, err := s.Version(strings.TrimPrefix(r.Subject, ":.:"), r.Version, true)
+		var v *Version
+		subject, err := ParseReference(r.Subject, c.version.Subject)
+		if err == nil {
+			v, err = s.Version(subject, r.Version, true)
+		}
 		if err != nil {
 			return fmt.Errorf("%w: the reference %.200q: %s", ErrInvalid, r.Name, err.Error())
 		}

@@ -2,6 +2,7 @@ package subjects
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,12 +50,19 @@ func (r *Registry) CheckAgainst(ctx context.Context, s *State, c *Candidate, v *
 
 var directionsTable = map[string][]bool{"BACKWARD": {true}, "FORWARD": {false}, "FULL": {true, false}}
 
+var errNotComparable = errors.New("one of them was imported although it is not valid, so they cannot be compared; " +
+	"set the subject's level to NONE to add a version anyway")
+
 // compare gives the candidate a verdict.
 func (r *Registry) compare(ctx context.Context, s *State, c *Candidate, d direction) error {
 	if _, known := c.verdicts[d]; known || d.old.Digest == c.Schema.Digest {
 		return nil
 	}
 	old, err := r.Parse(ctx, s, d.old)
+	if c.Parsed == nil || errors.Is(err, ErrInvalid) {
+		c.verdicts[d] = errNotComparable
+		return nil
+	}
 	if err != nil {
 		return err
 	}

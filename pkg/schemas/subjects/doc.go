@@ -4,6 +4,7 @@
 //	/registry/schemas/<id>                  Schema; written once, and deleted with its last Version
 //	/registry/versions/<subject>/<number>   Version
 //	/registry/settings/<subject>            Settings; the empty subject has those of the registry
+//	                                        A subject in a context has contexts/ before its name; see contexts.go
 //	/registry/~count                        a counter of the keys above
 //
 // Any other key makes the registry unreadable, so a later format can lock this build out by adding one.

@@ -19,6 +19,7 @@ const (
 	versionsBySubject
 	versionsByID
 	versionsByTopic
+	versionsByContextID
 	unreadableRecords
 )
 
@@ -43,6 +44,9 @@ func (s *Schema) places() []place {
 
 func (v *Version) places() []place {
 	all := []place{{versionsBySubject, 0, v.Subject, v.Number}, {versionsByID, int64(v.ID), v.Subject, v.Number}}
+	if v.ContextID != 0 {
+		all = append(all, place{versionsByContextID, int64(v.ContextID), v.Subject, v.Number})
+	}
 	if v.Topic != "" {
 		all = append(all, place{versionsByTopic, 0, v.Topic + "\x00" + v.Subject, v.Number})
 	}
@@ -95,6 +99,9 @@ func (s *State) count(r record, n int) {
 		s.Size.Bytes += n * r.size()
 	case *Version:
 		s.Size.Versions += n
+		if r.ContextID != 0 {
+			s.Size.ImportedInContexts += n
+		}
 	case *Settings:
 		s.Size.Settings += n
 	}

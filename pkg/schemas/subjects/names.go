@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/security/acl"
+	"geminga/pkg/security/authz"
 )
 
 const (
@@ -18,11 +20,13 @@ const (
 
 // ParseSubject checks a name, and removes the mark of the default context.
 func ParseSubject(name string) (string, error) {
-	switch name = strings.TrimPrefix(name, ":.:"); {
-	case name == "" || len(name) > maxSubjectSize || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
+	name = strings.TrimPrefix(name, DefaultContext)
+	context, local := SplitContext(name)
+	if err := checkContext(context); err != nil {
+		return "", err
+	}
+	if local == "" || len(name) > maxSubjectSize || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
 		return "", fmt.Errorf("%w: it must be 1 to %d bytes of UTF-8 without control characters", ErrBadSubject, maxSubjectSize)
-	case strings.HasPrefix(name, ":."):
-		return "", fmt.Errorf("%w: %.300q names a context, and this registry has only the default one", ErrBadSubject, name)
 	}
 	return name, nil
 }
@@ -30,11 +34,15 @@ func ParseSubject(name string) (string, error) {
 // Names relates subjects to topics, which Kafka's clients call t, tenant/namespace/t, or by their full names.
 type Names struct{ namespace naming.NamespaceName }
 
-// TopicOf returns the topic whose keys or values a subject describes. For any other subject it returns false, and the topic of
-// the subject's own name in the default namespace, whose permissions it takes.
+// NamesIn takes the namespace of the topics that subjects name without one.
+func NamesIn(namespace naming.NamespaceName) Names { return Names{namespace} }
+
+// TopicOf returns the topic whose keys or values a subject describes. For any other subject, and for all in a
+// context, it returns false, and the topic of the subject's own name in the default namespace.
 func (n Names) TopicOf(subject string) (naming.TopicName, bool) {
 	for _, suffix := range []string{valueSuffix, keySuffix} {
 		name, ok := strings.CutSuffix(subject, suffix)
+		ok = ok && !inContext(subject)
 		if !strings.Contains(name, "/") {
 			name = n.namespace.String() + "/" + name
 		}
@@ -45,6 +53,29 @@ func (n Names) TopicOf(subject string) (naming.TopicName, bool) {
 	return naming.TopicName{
 		Domain: naming.Persistent, Tenant: n.namespace.Tenant, Namespace: n.namespace.Namespace, Local: subject, Partition: -1,
 	}, false
+}
+
+// Permission returns what a role needs to read, write, delete or configure a subject. A subject that is named after a topic has the
+// permissions of that topic, since Pulsar clients read and change it through the topic. Any other has ACLs of its own. Where none of
+// those decides, any role may read it, because the readers of all topics share it, and it is changed like a topic of its name.
+func (n Names) Permission(op acl.Operation, subject string) authz.Request {
+	need := authz.NeedOf(acl.Topic, op)
+	switch op { //nolint:exhaustive // the others mean the same as on a topic
+	case acl.Read:
+		need = authz.Lookup
+	case acl.Delete:
+		need = authz.DeleteRecords
+	}
+	topic, named := n.TopicOf(subject)
+	r := authz.OnTopic(need, topic, "")
+	if named {
+		return r
+	}
+	if op == acl.Read {
+		r = authz.Request{Need: authz.AnyRole}
+	}
+	r.Subject, r.Operation = subject, op
+	return r
 }
 
 // ValueSubjects returns the subjects that may describe the values of a topic or partition, the shortest first.

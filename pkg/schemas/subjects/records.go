@@ -63,6 +63,7 @@ type Version struct {
 	Subject   string `json:"subject"`
 	Number    int32  `json:"version"`
 	ID        int32  `json:"id"`
+	ContextID int32  `json:"contextId,omitempty"` // the id that it was imported with, if the subject is in a context
 	Deleted   bool   `json:"deleted,omitempty"`   // softly
 	Topic     string `json:"topic,omitempty"`     // the full name of the topic that the subject is named after
 	FromTopic bool   `json:"fromTopic,omitempty"` // it was made from that topic's schema, and no client has registered it
@@ -84,9 +85,17 @@ type record interface {
 
 func (s *Schema) key() string { return fmt.Sprint(schemasPrefix, s.ID) }
 func (v *Version) key() string {
-	return fmt.Sprint(versionsPrefix, metadata.Escape(v.Subject), "/", v.Number)
+	return fmt.Sprint(versionsPrefix, keyPart(v.Subject), "/", v.Number)
 }
-func (s *Settings) key() string { return settingsPrefix + metadata.Escape(s.Subject) }
+func (s *Settings) key() string { return settingsPrefix + keyPart(s.Subject) }
+
+// keyPart gives a subject in a context a key that builds without contexts cannot read. They would hand out the wrong ids.
+func keyPart(subject string) string {
+	if inContext(subject) {
+		return "contexts/" + metadata.Escape(subject)
+	}
+	return metadata.Escape(subject)
+}
 
 func (v *Version) String() string { return fmt.Sprintf("version %d of %.300q", v.Number, v.Subject) }
 

@@ -46,6 +46,9 @@ func (r *Registry) Register(ctx context.Context, c *Candidate) (done Registered,
 			}
 			return nil
 		}
+		if c.Parsed == nil {
+			return fmt.Errorf("%w: it does not parse, and the version that was imported with it has been deleted", ErrInvalid)
+		}
 		if err := cmp.Or(s.checkMode(c.version.Subject, readWrite), r.Check(ctx, s, c)); err != nil {
 			return err
 		}
@@ -90,21 +93,29 @@ func (c *Candidate) add(s *State, out changes) (Registered, error) {
 	if c.version.Number != 0 && c.version.Number != v.Number {
 		return Registered{}, fmt.Errorf("%w: the next version is %d, not %d", ErrInvalid, v.Number, c.version.Number)
 	}
-	stored := first(from[*Schema](s, place{index: schemasByDigest, text: c.Schema.Digest}, equal))
-	if stored == nil {
-		stored = new(c.Schema)
-		stored.ID = c.proposedID()
-		for s.Schema(schemaid.OfID(stored.ID)) != nil {
-			stored.ID++
-		}
-		for s.Schema(schemaid.OfGUID(stored.GUID)) != nil { // one text can be a schema of two types
-			stored.GUID = md5.Sum(stored.GUID[:])
-		}
-	}
+	stored := c.withOwnID(s)
 	if old := s.Holder(v.Subject, stored.ID); old != nil && old.Deleted && !s.IsReferenced(old) {
 		out.delete(old)
 	}
 	return c.store(s, out, Registered{&v, stored})
+}
+
+// withOwnID returns the stored schema that equals the candidate, or else the candidate with an id and a GUID that are free.
+func (c *Candidate) withOwnID(s *State) *Schema {
+	for stored := range from[*Schema](s, place{index: schemasByDigest, text: c.Schema.Digest}, equal) {
+		if !stored.Imported || !inContext(c.version.Subject) { // an id that another registry has chosen may be taken in the context
+			return stored
+		}
+	}
+	stored := new(c.Schema)
+	stored.ID, stored.Imported = c.proposedID(), false
+	for s.Schema(schemaid.OfID(stored.ID)) != nil {
+		stored.ID++
+	}
+	for s.Schema(schemaid.OfGUID(stored.GUID)) != nil { // one text can be a schema of two types
+		stored.GUID = md5.Sum(stored.GUID[:])
+	}
+	return stored
 }
 
 func (s *State) nextNumber(subject string) int32 {
@@ -116,6 +127,9 @@ func (s *State) nextNumber(subject string) int32 {
 
 // importInto never gives an id, a GUID or a version another meaning.
 func (c *Candidate) importInto(s *State, out changes) (none Registered, _ error) {
+	if inContext(c.version.Subject) {
+		return c.importIntoContext(s, out)
+	}
 	v, stored := c.version, cmp.Or(s.Schema(schemaid.OfID(c.Schema.ID)), &c.Schema)
 	if stored.Normal != c.Schema.Normal {
 		return none, fmt.Errorf("%w: the id %d belongs to another schema", ErrNotPermitted, stored.ID)

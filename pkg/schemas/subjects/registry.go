@@ -3,9 +3,11 @@ package subjects
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"geminga/pkg/messaging/naming"
@@ -17,6 +19,9 @@ import (
 // Registry reads and changes subjects. Any goroutine may call it, and the methods with a context block.
 type Registry struct {
 	Names
+
+	// OlderBrokers names the live brokers whose builds know no contexts. It may be nil, and is set before the registry is used.
+	OlderBrokers func() []string
 
 	meta    *metastore.Store
 	current atomic.Pointer[State]
@@ -142,12 +147,28 @@ func (r *Registry) change(ctx context.Context, plan func(*State, changes) error)
 		if err := plan(s, c); err != nil || len(c) == 0 {
 			return err
 		}
+		if err := r.checkBrokers(c); err != nil {
+			return err
+		}
 		outcome, err := r.meta.Commit(ctx, c.txn(s).If(countKey, s.revision))
 		if err == nil {
 			_, err = r.await(ctx, int64(outcome.Revision))
 		}
 		return err
 	})
+}
+
+// checkBrokers refuses a key in a context while a broker runs whose whole registry would become unreadable by it.
+func (r *Registry) checkBrokers(c changes) error {
+	for key, record := range c {
+		if record == nil || r.OlderBrokers == nil || !strings.Contains(key, "/contexts/"+metadata.Escape(contextMark)) {
+			continue
+		}
+		if older := r.OlderBrokers(); len(older) > 0 {
+			return fmt.Errorf("%w: the broker %s runs a build without contexts, so finish the upgrade first", ErrNotPermitted, older[0])
+		}
+	}
+	return nil
 }
 
 // turns admits as many callers at a time as its capacity.

@@ -50,8 +50,9 @@ func (r *Registry) SetMode(ctx context.Context, subject, mode string, force bool
 	}
 	return r.change(ctx, func(s *State, out changes) error {
 		if mode == Import && !force && s.InForce(subject).Mode != Import {
+			_, local := SplitContext(subject)
 			for v := range s.Below(subject) {
-				if isOfClient(v) && (subject == "" || subject == v.Subject) {
+				if isOfClient(v) && (local == "" || subject == v.Subject) {
 					return fmt.Errorf("%w: there is %s already; force=true imports beside it", ErrNotPermitted, v)
 				}
 			}

@@ -23,7 +23,7 @@ type State struct {
 }
 
 // Size is what the limits bound.
-type Size struct{ Schemas, Versions, Settings, Bytes int }
+type Size struct{ Schemas, Versions, Settings, Bytes, ImportedInContexts int }
 
 // Revision is different for each state of a registry.
 func (s *State) Revision() int64 { return s.revision }
@@ -113,7 +113,7 @@ func (s *State) ReferencedBy(v *Version, deletedToo bool) []int32 {
 	found := []int32{}
 	for holder := range s.referrers(v) {
 		if deletedToo || !holder.Deleted {
-			found = append(found, holder.ID)
+			found = append(found, holder.PublicID())
 		}
 	}
 	return slices.Compact(found)
@@ -140,15 +140,20 @@ func (s *State) Own(subject string) Settings {
 	return *cmp.Or(at[*Settings](s, place{text: none.key()}), none)
 }
 
-// InForce fills in what a subject inherits.
+// InForce fills in what a subject inherits from its context and from the registry.
 func (s *State) InForce(subject string) Settings {
-	own, all := s.Own(subject), s.Own("")
-	if all.Mode == readOnlyOverride {
-		own.Mode = ""
+	context, _ := SplitContext(subject)
+	inForce := Settings{Subject: subject}
+	for _, scope := range []string{subject, context, ""} {
+		own := s.Own(scope)
+		if own.Mode == readOnlyOverride {
+			inForce.Mode = ""
+		}
+		inForce.Level, inForce.Mode = cmp.Or(inForce.Level, own.Level), cmp.Or(inForce.Mode, own.Mode)
+		inForce.Normalize = cmp.Or(inForce.Normalize, own.Normalize)
 	}
-	return Settings{
-		subject, cmp.Or(own.Level, all.Level, "BACKWARD"), cmp.Or(own.Normalize, all.Normalize), cmp.Or(own.Mode, all.Mode, readWrite),
-	}
+	inForce.Level, inForce.Mode = cmp.Or(inForce.Level, "BACKWARD"), cmp.Or(inForce.Mode, readWrite)
+	return inForce
 }
 
 func (s *State) checkReadable() error {

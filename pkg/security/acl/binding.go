@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -65,6 +66,8 @@ func (b Binding) Validate() error {
 	switch {
 	case b.Operation < All || b.Operation > IdempotentWrite:
 		return fmt.Errorf("%w: the operation %s is none of %s", ErrInvalid, b.Operation, strings.Join(operationNames[All:], ", "))
+	case b.ResourceType == Subject && b.Operation != All && !slices.Contains(Subject.Operations(), b.Operation):
+		return fmt.Errorf("%w: the operations on a subject are %v", ErrInvalid, Subject.Operations())
 	case b.Permission != Allow && b.Permission != Deny:
 		return fmt.Errorf("%w: the permission must be allow or deny", ErrInvalid)
 	case !isUser || !isText(user):
@@ -79,8 +82,8 @@ func isText(s string) bool { return s != "" && len(s) <= maxText && utf8.ValidSt
 
 func (p Pattern) validate() error {
 	switch {
-	case p.ResourceType < Topic || p.ResourceType > TransactionalID:
-		return fmt.Errorf("%w: the resource type %s is none of %s", ErrInvalid, p.ResourceType, strings.Join(resourceNames[Topic:], ", "))
+	case p.ResourceType.Operations() == nil:
+		return fmt.Errorf("%w: the resource type %s is none of %s", ErrInvalid, p.ResourceType, listOf(resourceNames[Topic:]))
 	case p.PatternType != Literal && p.PatternType != Prefixed:
 		return fmt.Errorf("%w: the pattern type must be literal or prefixed", ErrInvalid)
 	case !isText(p.Name):
@@ -89,6 +92,20 @@ func (p Pattern) validate() error {
 		return fmt.Errorf("%w: the name of the cluster is always %s", ErrInvalid, ClusterName)
 	case p.ResourceType == Topic:
 		return p.validateTopic()
+	case p.ResourceType == Subject:
+		return p.validateSubject()
+	}
+	return nil
+}
+
+// validateSubject refuses a name that would cover nothing.
+func (p Pattern) validateSubject() error {
+	ofTopic := !strings.HasPrefix(p.Name, ":.") && (strings.HasSuffix(p.Name, "-value") || strings.HasSuffix(p.Name, "-key"))
+	switch {
+	case strings.HasPrefix(p.Name, ":.:"):
+		return fmt.Errorf("%w: write %.200q without the mark of the default context", ErrInvalid, p.Name)
+	case ofTopic && p.PatternType == Literal:
+		return fmt.Errorf("%w: the subject %.200q is named after a topic, and has the permissions of that topic", ErrInvalid, p.Name)
 	}
 	return nil
 }

@@ -27,6 +27,8 @@ const (
 	Group
 	Cluster
 	TransactionalID
+	// Subject is one of the schema registry. Kafka has no such type, and its requests neither see nor change these ACLs.
+	Subject ResourceType = 100
 )
 
 // The types of patterns. Match is only for filters, and finds all bindings that cover a name.
@@ -69,7 +71,7 @@ const (
 )
 
 var (
-	resourceNames   = []string{Any: "any", "topic", "group", "cluster", "transactional-id"}
+	resourceNames   = []string{Any: "any", "topic", "group", "cluster", "transactional-id", Subject: "subject"}
 	patternNames    = []string{Any: "any", "match", "literal", "prefixed"}
 	permissionNames = []string{Any: "any", "deny", "allow"}
 	operationNames  = []string{
@@ -79,19 +81,23 @@ var (
 )
 
 func nameOf[T ~int8](names []string, value T) string {
-	if value < Any || int(value) >= len(names) {
+	if value < Any || int(value) >= len(names) || names[value] == "" {
 		return fmt.Sprint(int8(value))
 	}
 	return names[value]
+}
+
+func listOf(names []string) string {
+	return strings.Join(strings.Fields(strings.Join(names, " ")), ", ")
 }
 
 // parse also takes the spellings of Kafka's tools, such as DescribeConfigs and DESCRIBE_CONFIGS.
 func parse[T ~int8](names []string, text []byte, value *T) error {
 	letters := func(s string) string { return strings.ReplaceAll(strings.ReplaceAll(s, "-", ""), "_", "") }
 	wanted := letters(strings.TrimSpace(string(text)))
-	i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(letters(name), wanted) })
+	i := slices.IndexFunc(names, func(name string) bool { return name != "" && strings.EqualFold(letters(name), wanted) })
 	if i < Any {
-		return fmt.Errorf("%w: %.50q is none of %s", ErrInvalid, text, strings.Join(names[Any+1:], ", "))
+		return fmt.Errorf("%w: %.50q is none of %s", ErrInvalid, text, listOf(names[Any+1:]))
 	}
 	*value = T(i)
 	return nil
@@ -135,6 +141,8 @@ func (t ResourceType) Operations() []Operation {
 		return []Operation{Read, Delete, Describe, DescribeConfigs, AlterConfigs}
 	case Cluster:
 		return []Operation{Create, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite}
+	case Subject:
+		return []Operation{Read, Write, Delete, AlterConfigs}
 	case TransactionalID:
 		return []Operation{Write, Describe}
 	}

@@ -11,6 +11,8 @@ type Request struct {
 	Namespace naming.NamespaceName // of a tenant: only Tenant is set
 	Topic     *naming.TopicName
 	Name      string // of a group or a transactional id
+	// Subject, if set, is one of the schema registry. An ACL on it for the Operation decides. Without one, the Need does.
+	Subject string
 
 	// Subscription, if set, is used or created. Whatever the need, the role must then also be allowed to consume with it.
 	Subscription string

@@ -30,7 +30,7 @@ type Grants struct {
 
 	// Anywhere has, by role, the actions that are granted on any namespace or topic. Admins of tenants have all.
 	Anywhere map[string][]string
-	ACLs     *acl.Set // nil: there are none
+	ACLs     *acl.Set // nil: there are none, or they are not known yet
 }
 
 // Decision is the answer to a Request.
@@ -100,6 +100,8 @@ func (q *question) decide() Decision {
 		return q.deny("asks for something that no rule allows")
 	case slices.Contains(q.Superusers, q.client.Role):
 		return Decision{rule: "the role is in superUserRoles"}
+	case q.Subject != "":
+		return q.onSubject()
 	case q.Need == AnyRole, q.Need == Lookup && q.Topic != nil && q.Topic.IsOfCoordinators(): // any role may have transactions
 		return Decision{rule: "any role may"}
 	case slices.Contains([]Need{Functions, Sources, Sinks, Packages}, q.Need):
@@ -110,6 +112,23 @@ func (q *question) decide() Decision {
 		return q.onTopics()
 	}
 	return q.onOthers()
+}
+
+func (q *question) onSubject() Decision {
+	if q.stored.ACLs == nil {
+		return q.deny("must wait until the ACLs are known")
+	}
+	if b := q.stored.ACLs.Decide(q.client, acl.Resource{Type: acl.Subject, Name: q.Subject}, q.operation); b != nil {
+		return q.by(b)
+	}
+	other := *q
+	other.Subject = ""
+	d := other.decide()
+	if d.Err != nil && d.ACL == nil {
+		return q.deny("has no ACL to %s the subject %.200q, and no permission on the namespace %s that would serve instead",
+			q.operation, q.Subject, q.Namespace)
+	}
+	return d
 }
 
 // onCode decides about the functions, connectors or packages of a namespace.

@@ -17,7 +17,7 @@ const roleOf = (principal) => principal.trim().replace(/^User:/, '');
 const describe = (acl) => `${acl.permission} ${acl.operation} on the ${acl.patternType} ${acl.resourceType} ${acl.name} for ${acl.principal} from ${acl.host}`;
 
 const resourceFields = () => [
-  field('Resource', select('resourceType', ['topic', 'group', 'transactional-id', 'cluster'], 'topic')),
+  field('Resource', select('resourceType', ['topic', 'group', 'transactional-id', 'subject', 'cluster'], 'topic')),
   field('Name', input('name'), 'A topic is named as Kafka’s clients do, or as tenant/namespace/topic. The cluster needs no name.'),
 ];
 
