@@ -282,6 +282,7 @@ func (p pair) schemasReturn() {
 	p.migrate("switch --yes typed", 0)
 	p.migrate("cancel --yes '_*'", 0) // no topic is being copied any more, so the registry takes schemas
 	p.fresh.register(200, "typed-value", `"long"`)
+	newPair(p.t, &side{brokers: p.old.brokers}, p.fresh).migrate("rollback --yes typed", 6, "Name both registries")
 	p.migrate("rollback --yes typed", 0, "1 new schema")
 	p.old.hasSameAnswer(p.fresh, "/subjects/typed-value/versions/2")
 	p.old.register(200, "typed-value", `"double"`)

@@ -101,6 +101,12 @@ func (s *survey) isLate(a kafkaclient.ACL) bool {
 	return slices.ContainsFunc(s.topics, (*topic).begun)
 }
 
+// isFence reports a denial that is taken to stop producers on Kafka for the switch. On Geminga it would stop them for good.
+func (s *survey) isFence(a kafkaclient.ACL) bool {
+	state := s.journal.Get(aclEntry(a))
+	return !allows(a) && concernsWrites(a) && (state == aclWithheld || state == "" && s.isLate(a))
+}
+
 // compareACLs copies each ACL once, so one that an operator deletes on Geminga stays deleted. It copies nothing if Geminga cannot
 // take a denial, since the other ACLs would let in whom that keeps out.
 func (s *survey) compareACLs(source, target []kafkaclient.ACL) {
@@ -111,41 +117,47 @@ func (s *survey) compareACLs(source, target []kafkaclient.ACL) {
 	for _, a := range without(source, missing) {
 		s.access.entries[aclEntry(a)] = aclCopied
 	}
-	fences := slices.DeleteFunc(slices.Clone(missing), func(a kafkaclient.ACL) bool {
-		state := s.journal.Get(aclEntry(a))
-		return allows(a) || !concernsWrites(a) || state == aclCopied || state == "" && !s.isLate(a)
-	})
-	lacksDenial := false
+	fences := slices.DeleteFunc(slices.Clone(missing), func(a kafkaclient.ACL) bool { return !s.isFence(a) })
+	takesAll := true
 	for _, a := range missing {
-		switch err := bindingOf(a).Validate(); {
+		switch {
 		case s.journal.Get(aclEntry(a)) == aclCopied:
 			s.findings.Add(migration.Note, "ACLs were deleted on Geminga after they were copied, and stay deleted.", a.String())
 		case slices.Contains(fences, a):
 			s.withhold(a)
-		case allows(a) && concernsWrites(a) && s.isLate(a) && slices.ContainsFunc(fences, restricts(a)):
+		case allows(a) && concernsWrites(a) && slices.ContainsFunc(fences, restricts(a)) && s.isLate(a):
 			s.findings.Add(migration.Note, withheldText, a.String())
-		case err == nil:
-			s.access.missingACLs = append(s.access.missingACLs, a)
-			if !allows(a) && concernsWrites(a) {
-				s.findings.Add(migration.Note, "Kafka denies writes, and Geminga will too. If such an ACL only stops producers for the "+
-					"migration, delete it on Geminga after the first copy.", a.String())
-			}
-		case a.Resource == kmsg.ACLResourceTypeDelegationToken || a.Resource == kmsg.ACLResourceTypeUser:
-			s.findings.Add(migration.Note, "Geminga has no delegation tokens, so their ACLs are not copied.", a.String())
-		case allows(a):
-			s.findings.Add(migration.Note, "Geminga cannot take an ACL, so it is not copied.", fmt.Sprintf("%v: %v", a, err))
 		default:
-			lacksDenial = true
-			s.findings.Add(migration.Blocker, "Geminga cannot take a denial. Change it on Kafka, or add --skip acls.",
-				fmt.Sprintf("%v: %v", a, err))
+			takesAll = s.addACL(a) && takesAll
 		}
 	}
-	if lacksDenial {
+	if !takesAll {
 		s.access.missingACLs = nil
 	}
 	for _, a := range without(target, source) {
 		s.findings.Add(migration.Note, "Geminga has ACLs that Kafka does not. Delete those that were revoked there.", a.String())
 	}
+}
+
+// addACL has an ACL copied if Geminga can take it. It returns false for a denial that Geminga cannot take.
+func (s *survey) addACL(a kafkaclient.ACL) bool {
+	switch err := bindingOf(a).Validate(); {
+	case err == nil:
+		s.access.missingACLs = append(s.access.missingACLs, a)
+		if !allows(a) && concernsWrites(a) {
+			s.findings.Add(migration.Note, "Kafka denies writes, and Geminga will too. If such an ACL only stops producers for the "+
+				"migration, delete it on Geminga after the first copy.", a.String())
+		}
+	case a.Resource == kmsg.ACLResourceTypeDelegationToken || a.Resource == kmsg.ACLResourceTypeUser:
+		s.findings.Add(migration.Note, "Geminga has no delegation tokens, so their ACLs are not copied.", a.String())
+	case allows(a):
+		s.findings.Add(migration.Note, "Geminga cannot take an ACL, so it is not copied.", fmt.Sprintf("%v: %v", a, err))
+	default:
+		s.findings.Add(migration.Blocker, "Geminga cannot take a denial. Change it on Kafka, or add --skip acls.",
+			fmt.Sprintf("%v: %v", a, err))
+		return false
+	}
+	return true
 }
 
 // withhold leaves out a late denial of writes. One of All denies reads too, so the operator has to say what it is for.

@@ -117,15 +117,23 @@ type targetPartition struct {
 	index   int32
 }
 
+// sharedEnd returns the offset up to which both clusters should have the same records. It is 0 or less if that is not known.
+func (p *partition) sharedEnd() int64 {
+	switch {
+	case p.topic.mark.WasSwitched():
+		return min(p.copied, p.end, p.switchEnd)
+	case !p.topic.begun() || p.copied > p.end: // topic.blocker reports the second case
+		return 0
+	}
+	return p.copied
+}
+
 func (c *identityChecker) check(ctx context.Context, s *survey) error {
 	var due []anchored
 	for _, p := range s.partitions() {
-		before := min(p.copied, p.end)
-		if p.topic.mark.WasSwitched() {
-			before = min(before, p.switchEnd)
-		}
+		before := p.sharedEnd()
 		end, known := c.passed[targetPartition{p.topic.targetID, p.Index}]
-		if !p.topic.lacksID || !p.topic.begun() || before <= 0 || p.copied > p.end && p.topic.mark.Copying() || known && end == p.end {
+		if !p.topic.lacksID || before <= 0 || known && end == p.end {
 			continue
 		}
 		a, err := findAnchor(ctx, c.geminga, p, before)

@@ -137,7 +137,14 @@ func (s *survey) switchedTopics() []*topic {
 }
 
 func (r *rollback) readSchemas(ctx context.Context, s *survey) (err error) {
-	if r.job.schemas == nil || len(s.switchedTopics()) == 0 {
+	if len(s.switchedTopics()) == 0 || r.job.skips(Schemas) {
+		return nil
+	}
+	if r.job.schemas == nil {
+		if registrycopy.WasCopied(s.journal) {
+			s.findings.Add(migration.Blocker, "Schemas were migrated, and the new records may need new ones. Name both registries, "+
+				"or add --skip schemas.")
+		}
 		return nil
 	}
 	r.schemas, err = r.job.schemas.Back(ctx, s.coversSubject)
@@ -247,12 +254,8 @@ func (r *rollback) awaitStopped(ctx context.Context) error {
 			return nil, err
 		}
 		for _, t := range r.survey.switchedTopics() {
-			if len(t.partitions) < t.targetPartitions {
-				waiting.Add(migration.Waiting, "Kafka has not added the partitions that were added on Geminga.", t.name)
-				err := r.job.opts.retry(ctx, func() error { return r.job.kafka.Grow(ctx, t.name, t.targetPartitions) })
-				if err != nil && !isGrownAlready(err) {
-					return nil, err
-				}
+			if err := r.growOnKafka(ctx, t, &waiting); err != nil {
+				return nil, err
 			}
 			for _, p := range t.returning() {
 				if end, known := ends[p.Partition]; !known || end != p.copied {
@@ -264,6 +267,18 @@ func (r *rollback) awaitStopped(ctx context.Context) error {
 		}
 		return waiting, nil
 	})
+}
+
+func (r *rollback) growOnKafka(ctx context.Context, t *topic, waiting *migration.Findings) error {
+	if len(t.partitions) >= t.targetPartitions {
+		return nil
+	}
+	waiting.Add(migration.Waiting, "Kafka has not added the partitions that were added on Geminga.", t.name)
+	err := r.job.opts.retry(ctx, func() error { return r.job.kafka.Grow(ctx, t.name, t.targetPartitions) })
+	if errors.Is(err, kerr.InvalidPartitions) { // it has them, and a broker's metadata does not show them yet
+		return nil
+	}
+	return err
 }
 
 // returning returns the partitions that exist on both clusters.
@@ -388,6 +403,3 @@ func (r *rollback) end(ctx context.Context) error {
 		return m
 	})
 }
-
-// isGrownAlready reports the refusal that comes while a broker's metadata does not show the added partitions yet.
-func isGrownAlready(err error) bool { return errors.Is(err, kerr.InvalidPartitions) }

@@ -9,6 +9,8 @@ import (
 // providerTopics are those in which a hosted Kafka or a distribution keeps its own state. They mean nothing on another cluster,
 // and some get records all the time, which would hold up the switch. The topics of ksqlDB and of a schema registry are not among
 // them, because those programs can run on Geminga.
+//
+//nolint:gochecknoglobals // a constant table
 var providerTopics = []string{
 	"__amazon_msk_*",
 	"__confluent*", "_confluent-command", "_confluent-controlcenter*", "_confluent-license", "_confluent-link-metadata",

@@ -21,6 +21,9 @@ const modeEntry = "registry-mode"
 
 func (k key) entry() string { return fmt.Sprintf("schema/%s/%d", k.Subject, k.Version) }
 
+// WasCopied reports whether a Copier has used a journal.
+func WasCopied(journal Journal) bool { return journal.Get(modeEntry) != "" }
+
 // Copier copies from one registry into another, in rounds. It is for one goroutine.
 type Copier struct {
 	source, target *Registry
