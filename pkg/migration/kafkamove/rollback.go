@@ -304,8 +304,12 @@ func (r *rollback) stableEnds(ctx context.Context) (map[kafkaclient.Partition]in
 			probes = append(probes, kafkaimport.Stretch{Source: t.mark.ImportSource()})
 		}
 	}
-	if _, errs := r.job.geminga.Import(ctx, names, probes); cmp.Or(errs...) != nil {
-		return nil, cmp.Or(errs...)
+	_, errs := r.job.geminga.Import(ctx, names, probes)
+	if err := cmp.Or(errs...); errors.Is(err, kerr.PolicyViolation) {
+		return nil, fmt.Errorf("%w: %w. A broker that is older than this command refuses partitions that were added after the switch: "+
+			"upgrade the brokers", migration.ErrBlocked, err)
+	} else if err != nil {
+		return nil, err
 	}
 	stable, err := r.job.geminga.Offsets(ctx, kafkaclient.Stable, names...)
 	ends := map[kafkaclient.Partition]int64{}
