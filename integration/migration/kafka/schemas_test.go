@@ -93,6 +93,24 @@ func (p pair) planTriesEachSchema() {
 	}))
 	defer registry.Close()
 	p.migrate("plan --exclude '*' --from-registry "+registry.URL, 0, "would refuse a schema. (huge version 1: ",
-		"may refuse it. (lost version 1: it refers to gone version 1, which does not exist)")
+		"lost version 1: it refers to a version that does not exist: gone version 1)")
 	p.fresh.ask(404, "GET /subjects/good/versions", nil)
+}
+
+// contextsKeepTheirIDs copies an id that stands for two schemas, and a reference to a later subject of the same context.
+func (p pair) contextsKeepTheirIDs() {
+	for _, subject := range []string{"plain", ":.test:z", ":.test:a"} {
+		p.old.ask(200, "PUT /mode/"+subject, map[string]any{"mode": "IMPORT"})
+	}
+	p.old.ask(200, "POST /subjects/plain/versions", map[string]any{"id": 50, "schema": `"boolean"`})
+	p.old.ask(200, "POST /subjects/:.test:z/versions", map[string]any{"id": 50, "schema": `{"type":"fixed","name":"Z","size":1}`})
+	p.old.ask(200, "POST /subjects/:.test:a/versions", map[string]any{
+		"id": 51, "schema": `["Z"]`, "references": []any{map[string]any{"name": "Z", "subject": "z", "version": 1}},
+	})
+	p.old.ask(200, "PUT /config/:.test:", map[string]any{"compatibility": "FORWARD"})
+	p.migrate("copy --exclude '*'", 0)
+	p.migrate("plan --exclude '*'", 0)
+	for _, path := range []string{"/schemas/ids/50", "/contexts/.test/schemas/ids/50", "/subjects/:.test:a/versions/1", "/config/:.test:"} {
+		p.fresh.hasSameAnswer(p.old, path)
+	}
 }

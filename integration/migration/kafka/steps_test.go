@@ -93,6 +93,7 @@ func TestSteps(t *testing.T) {
 	p.aProducerStaysBehind()
 	p.aTopicIsMadeAgain()
 	p.planTriesEachSchema()
+	p.contextsKeepTheirIDs()
 	p.oneIDIsTwoSchemas()
 }
 

@@ -47,7 +47,6 @@ func (j *Job) readSchemas(ctx context.Context, s *survey) (err error) {
 		}
 	}
 	add(migration.Blocker, "Geminga's registry has another schema under this version or id.", s.schemas.Conflicts)
-	add(migration.Gap, "Schemas in the registry's contexts are not copied.", s.schemas.Contexts)
 	add(migration.Note, "Of the registry's configs, only compatibility and normalize are copied.", s.schemas.OtherConfigs)
 	add(migration.Note, "Changes that were made in Geminga's registry are kept.", s.schemas.Kept)
 	if !s.allSwitched() {
@@ -65,7 +64,8 @@ func (s *survey) trySchemas(ctx context.Context) error {
 		s.findings.Add(migration.Gap, "Geminga's registry would refuse a schema.", refused...)
 	}
 	if len(unparsable) > 0 {
-		s.findings.Add(migration.Gap, "A schema cannot be parsed with its references, so Geminga's registry may refuse it.", unparsable...)
+		s.findings.Add(migration.Note, "A schema cannot be parsed together with its references. If it is imported, only Kafka clients "+
+			"can decode its records.", unparsable...)
 	}
 	return err
 }

@@ -29,7 +29,7 @@ func (c *Copier) Back(ctx context.Context, inScope func(subject string) bool) (*
 		if !needed[k] {
 			needed[k] = true
 			for _, r := range target[k].References {
-				need(r.key)
+				need(target[k].resolve(r))
 			}
 		}
 	}

@@ -54,14 +54,13 @@ type Difference struct {
 	Versions  int      // that the source has
 	Missing   []string // Apply adds these
 	Conflicts []string // the target has the version or its id for another schema
-	Contexts  []string // of the source, besides the default one; they are not copied
 	Kept      []string // what an operator has changed or deleted in the target, and Apply leaves alone
 	// OtherConfigs names what the source sets besides compatibility and normalize.
 	OtherConfigs []string
 
 	copier   *Copier
 	source   map[key]version
-	subjects []string  // those in scope that have a live version
+	subjects []string  // those in scope that have a live version, and their contexts
 	add      []version // each after those that it needs
 	remove   []key
 	configs  map[string]rules
@@ -76,17 +75,14 @@ func (c *Copier) Compare(ctx context.Context, inScope func(subject string) bool)
 		return nil, err
 	}
 	d := &Difference{Versions: len(source), copier: c, source: source, configs: map[string]rules{}, entries: map[string]string{}}
-	if err := c.source.getIfSet(ctx, "/contexts", &d.Contexts); err != nil {
-		return nil, err
-	}
-	d.Contexts = slices.DeleteFunc(d.Contexts, func(name string) bool { return name == "." })
 	byID, subjects := indexByID(target), map[string]bool{}
 	for _, v := range inOrder(source) {
 		d.compare(v, target, byID, inScope(v.Subject))
 		if !v.deleted && inScope(v.Subject) {
-			subjects[v.Subject] = true
+			subjects[v.Subject], subjects[contextOf(v.Subject)] = true, true
 		}
 	}
+	delete(subjects, "")
 	d.subjects = slices.Sorted(maps.Keys(subjects))
 	return d, nil
 }
@@ -99,22 +95,22 @@ func (c *Copier) readBoth(ctx context.Context) (target, source map[key]version, 
 	return target, source, err
 }
 
-func indexByID(all map[key]version) map[int]version {
-	byID := map[int]version{}
+func indexByID(all map[key]version) map[contextID]version {
+	byID := map[contextID]version{}
 	for _, v := range all {
-		byID[v.ID] = v
+		byID[v.contextID()] = v
 	}
 	return byID
 }
 
 // conflicts reports that a registry has the version or its id for another schema.
-func (v version) conflicts(others map[key]version, byID map[int]version) bool {
+func (v version) conflicts(others map[key]version, byID map[contextID]version) bool {
 	same, exists := others[v.key]
-	holder, isTaken := byID[v.ID]
+	holder, isTaken := byID[v.contextID()]
 	return exists && same.ID != v.ID || isTaken && !sameSchema(holder, v)
 }
 
-func (d *Difference) compare(v version, target map[key]version, byID map[int]version, inScope bool) {
+func (d *Difference) compare(v version, target map[key]version, byID map[contextID]version, inScope bool) {
 	copied, exists := target[v.key]
 	wasCopied := d.copier.journal.Get(v.entry()) == strconv.Itoa(v.ID)
 	// Two registries may store the text of one schema in different forms.
@@ -160,7 +156,7 @@ func inOrder(all map[key]version) (ordered []version) {
 			visit(keys[i-1])
 		}
 		for _, r := range all[k].References {
-			visit(r.key)
+			visit(all[k].resolve(r))
 		}
 		ordered = append(ordered, all[k])
 	}

@@ -3,7 +3,7 @@
 // still need them.
 //
 //	Registry    is a client of one registry, built on franz-go's sr     registry.go, throttle.go
-//	lister      lists the versions of a registry with few requests      list.go
+//	lister      lists the versions of a registry with few requests      list.go, contexts.go
 //	Copier      compares two registries, and copies what one lacks      copy.go, configs.go, try.go
 //	Copier.Back copies the target's new versions into the source        back.go
 //

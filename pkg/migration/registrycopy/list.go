@@ -59,18 +59,22 @@ type lister struct {
 }
 
 func (l *lister) versions(ctx context.Context) (map[key]version, error) {
-	if l.bySubject != nil {
-		return l.versionsBySubject(ctx)
+	scope, err := l.registry.allContexts(ctx)
+	if err != nil {
+		return nil, err
 	}
-	all, err := l.pages(ctx, true)
+	if l.bySubject != nil {
+		return l.versionsBySubject(ctx, scope)
+	}
+	all, err := l.pages(ctx, "deleted=true"+scope)
 	if errors.Is(err, errNotFound) {
 		l.bySubject, l.stale = map[string][]version{}, map[string]bool{}
-		return l.versionsBySubject(ctx)
+		return l.versionsBySubject(ctx, scope)
 	}
 	if err != nil {
 		return nil, err
 	}
-	live, err := l.pages(ctx, false)
+	live, err := l.pages(ctx, "deleted=false"+scope)
 	for k, v := range all {
 		_, isLive := live[k]
 		v.deleted = !isLive
@@ -80,11 +84,11 @@ func (l *lister) versions(ctx context.Context) (map[key]version, error) {
 }
 
 // pages ends at a page with nothing new, since a registry may shorten pages or not page at all.
-func (l *lister) pages(ctx context.Context, deleted bool) (map[key]version, error) {
+func (l *lister) pages(ctx context.Context, query string) (map[key]version, error) {
 	all := map[key]version{}
 	for offset := 0; ; {
 		var page []version
-		if err := l.registry.get(ctx, fmt.Sprintf("/schemas?deleted=%t&offset=%d&limit=%d", deleted, offset, pageSize), &page); err != nil {
+		if err := l.registry.get(ctx, fmt.Sprintf("/schemas?%s&offset=%d&limit=%d", query, offset, pageSize), &page); err != nil {
 			return nil, err
 		}
 		before := len(all)
@@ -98,12 +102,12 @@ func (l *lister) pages(ctx context.Context, deleted bool) (map[key]version, erro
 	}
 }
 
-func (l *lister) versionsBySubject(ctx context.Context) (map[key]version, error) {
+func (l *lister) versionsBySubject(ctx context.Context, scope string) (map[key]version, error) {
 	if err := l.findNewIDs(ctx); err != nil {
 		return nil, err
 	}
 	var subjects []string
-	if err := l.registry.get(ctx, "/subjects?deleted=true", &subjects); err != nil {
+	if err := l.registry.get(ctx, "/subjects?deleted=true"+scope, &subjects); err != nil {
 		return nil, err
 	}
 	slices.Sort(subjects)
@@ -118,7 +122,10 @@ func (l *lister) versionsBySubject(ctx context.Context) (map[key]version, error)
 	all := map[key]version{}
 	for _, subject := range subjects {
 		for _, v := range l.bySubject[subject] {
-			all[v.key], l.highestID = v, max(l.highestID, v.ID)
+			all[v.key] = v
+			if contextOf(subject) == "" {
+				l.highestID = max(l.highestID, v.ID)
+			}
 		}
 	}
 	return all, err

@@ -14,6 +14,8 @@ import (
 	"geminga/pkg/sys/jobs"
 )
 
+var errLostReference = errors.New("it refers to a version that does not exist")
+
 // Try finds out which of the missing versions the target would not import. It changes nothing.
 //
 // The target is asked to check each version, with its id, and refused has its objections. It cannot check a version that refers to
@@ -24,7 +26,7 @@ func (d *Difference) Try(ctx context.Context) (refused, unparsable []string, _ e
 		missing[v.key] = true
 	}
 	needsMissing := func(v version) bool {
-		return slices.ContainsFunc(v.References, func(r reference) bool { return missing[r.key] })
+		return slices.ContainsFunc(v.References, func(r reference) bool { return missing[v.resolve(r)] })
 	}
 	errs := make([]error, len(d.add))
 	jobs.Some(len(d.add), requestsAtOnce, func(i int) {
@@ -39,7 +41,7 @@ func (d *Difference) Try(ctx context.Context) (refused, unparsable []string, _ e
 		case err == nil || errors.Is(err, errNotFound): // it was parsed, and has nothing to be compared with
 		case errors.Is(err, ErrUnreachable) || errors.Is(err, ErrDenied):
 			return nil, nil, err
-		case needsMissing(v):
+		case needsMissing(v) && !errors.Is(err, errLostReference):
 			unparsable = append(unparsable, fmt.Sprintf("%v: %.500s", v.key, err))
 		default:
 			refused = append(refused, fmt.Sprintf("%v: %v", v.key, err))
@@ -63,13 +65,14 @@ func (d *Difference) tryWithReferences(ctx context.Context, v version) (err erro
 	var visit func(version)
 	visit = func(v version) {
 		for _, r := range v.References {
-			other, exists := d.source[r.key]
+			k := v.resolve(r)
+			other, exists := d.source[k]
 			if !exists {
-				err = fmt.Errorf("it refers to %v, which does not exist", r.key)
+				err = fmt.Errorf("%w: %v", errLostReference, k)
 			}
 			byName[r.Name] = cmp.Or(byName[r.Name], other.Schema)
-			if !seen[r.key] {
-				seen[r.key] = true
+			if !seen[k] {
+				seen[k] = true
 				visit(other)
 			}
 		}
