@@ -58,7 +58,7 @@ func New(o Options, meta *metastore.Store, state *keyspace.Table, life *metastor
 	c.Clusters = &Clusters{meta, o.ClusterName, o.OwnCluster, policies}
 	c.Schemas = &Schemas{registry: registry, policies: policies, catalog: c}
 	o.Schemas.Registry.MaxMessageSize = o.MaxMessageSize
-	c.Schemas.Bridge = schemabridge.New(o.Schemas.Registry, meta, registry, c.Schemas.SchemaStrategy)
+	c.Schemas.Bridge = schemabridge.New(o.Schemas.Registry, meta, registry, c.Schemas.strategyOf)
 	c.Tenants = &Tenants{meta, config, c.Clusters, policies, c.deleter}
 	c.Namespaces = &Namespaces{meta, config, c.Tenants, policies, c.deleter}
 	c.Schemas.namespaces = c.Namespaces

@@ -10,6 +10,8 @@ import (
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/schemas/schema"
 	"geminga/pkg/schemas/schemabridge"
+	"geminga/pkg/security/auth"
+	"geminga/pkg/security/authz"
 )
 
 // SchemaOptions hold for the topics and namespaces whose Policies say nothing else.
@@ -40,6 +42,17 @@ func (s *Schemas) SchemaRegistry() *schema.Registry { return s.registry }
 func (s *Schemas) SchemaStrategy(ctx context.Context, name naming.TopicName) (policy.SchemaStrategy, error) {
 	_, p, err := s.policies.policiesOf(ctx, name)
 	return p.SchemaStrategy, cmp.Or(err, s.namespaces.checkNamespace(ctx, name.NamespaceName()))
+}
+
+func (s *Schemas) strategyOf(ctx context.Context, name naming.TopicName) (schemabridge.Strategy, error) {
+	own, applied, err := s.policies.policiesOf(ctx, name)
+	if err != nil {
+		return schemabridge.Strategy{}, err
+	}
+	namespace, err := s.policies.policiesAt(ctx, namespaceKey(name.NamespaceName()))
+	chosen := own.SchemaStrategy != "" || namespace.SchemaStrategy != "" || namespace.AutoUpdateStrategy != ""
+	return schemabridge.Strategy{Name: applied.SchemaStrategy, Chosen: chosen},
+		cmp.Or(err, s.namespaces.checkNamespace(ctx, name.NamespaceName()))
 }
 
 // ForceDeleteSchema removes all versions. Their numbers begin again only if the topic has no messages and no producers, which
@@ -102,7 +115,7 @@ func (s *Schemas) versionOf(ctx context.Context, name naming.TopicName, declared
 type TopicUsage uint8
 
 const (
-	// TopicIdle takes the consumer's schema for its own.
+	// TopicIdle takes the consumer's schema for its own, if the consumer's role may produce.
 	TopicIdle TopicUsage = iota
 	// TopicUsed has messages or clients, and those are without a schema.
 	TopicUsed
@@ -112,7 +125,9 @@ const (
 
 // ConsumerSchema checks whether a consumer with a schema may subscribe. use must be taken before this call: a producer that
 // came in between has registered its schema by now.
-func (s *Schemas) ConsumerSchema(ctx context.Context, name naming.TopicName, declared *schema.Schema, use TopicUsage) error {
+func (s *Schemas) ConsumerSchema(
+	ctx context.Context, id auth.Identity, name naming.TopicName, declared *schema.Schema, use TopicUsage,
+) error {
 	_, p, err := s.policies.policiesOf(ctx, name)
 	if err := cmp.Or(err, s.Bridge.CatchUp(ctx, name)); err != nil {
 		return err
@@ -120,8 +135,14 @@ func (s *Schemas) ConsumerSchema(ctx context.Context, name naming.TopicName, dec
 	if admitted, err := s.Bridge.AdmitsConsumer(ctx, name, declared); admitted || err != nil {
 		return err
 	}
-	switch err := s.registry.CheckConsumer(ctx, schema.IDOf(name), *declared, p.SchemaStrategy); {
-	case !errors.Is(err, schema.ErrNotFound):
+	if err := s.registry.CheckConsumer(ctx, schema.IDOf(name), *declared, p.SchemaStrategy); !errors.Is(err, schema.ErrNotFound) {
+		return err
+	}
+	switch err := s.catalog.Authorizer.Authorize(ctx, id, authz.OnTopic(authz.Produce, name, "")); {
+	case errors.Is(err, authz.ErrDenied):
+		// A version binds the producers, so this role adds none. It is admitted to a topic in use too, or it could not reconnect.
+		return s.registry.CheckUpdate(ctx, schema.IDOf(name), *declared, p.SchemaStrategy)
+	case err != nil:
 		return err
 	case use == TopicIdle:
 		_, err := s.ProducerSchema(ctx, name, declared)

@@ -79,6 +79,8 @@ type Consumer struct {
 	request *ConsumerRequest
 	done    func(*Consumer, error)
 	joined  bool // its scalable topic has been asked where it starts
+
+	hasSchema bool // it has declared one
 }
 
 // Subscribe connects a consumer. It checks the permission, the policies and the schema, waits for the subscribe rate, and
@@ -120,8 +122,9 @@ func (k *Consumer) checkSchema() {
 		return
 	}
 	use := lt.usage()
+	k.hasSchema = true
 	lt.checkSchema(schemaUseOf(declared, true), func(ctx context.Context) (int64, error) {
-		return catalog.NoVersion, lt.topics.catalog.Schemas.ConsumerSchema(ctx, lt.Name, declared, use)
+		return catalog.NoVersion, lt.topics.catalog.Schemas.ConsumerSchema(ctx, k.request.Identity, lt.Name, declared, use)
 	}, func(err error) { k.done(nil, err) }, func(int64) { k.register(false) })
 }
 

@@ -57,13 +57,14 @@ func (tc *topicClients) removeConsumer(k *Consumer) {
 	}
 }
 
-// needFixedSchema reports whether a client is connected that would not adapt to a new schema, as AUTO_CONSUME does.
+// needFixedSchema reports whether a client is connected that would not adapt to a new schema, as AUTO_CONSUME does. A consumer that
+// was admitted with a schema although the topic has none does not count: it must not keep others from giving the topic one.
 func (tc *topicClients) needFixedSchema() bool {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	for _, set := range tc.consumers {
 		for k := range set {
-			if !k.request.AutoConsume {
+			if !k.request.AutoConsume && !k.hasSchema {
 				return true
 			}
 		}

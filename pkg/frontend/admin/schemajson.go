@@ -76,6 +76,8 @@ func readSchema(body io.Reader) (s schema.Schema, err error) {
 	switch s.Type {
 	case schema.Bytes: // the binary protocol has no number for it
 		s.Type = schema.None
+	case schema.Avro, schema.JSON: // clients in other languages than Java could not parse a version with a comment
+		s.Data = schema.PlainJSON(s.Data)
 	case schema.ProtobufNative:
 		if text := bytes.TrimSpace(s.Data); !bytes.HasPrefix(text, []byte("{")) {
 			s.Data, err = nativeOf(string(text), s.Properties[messageProperty])

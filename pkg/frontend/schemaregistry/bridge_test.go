@@ -21,6 +21,7 @@ import (
 	"geminga/pkg/schemas/protofile"
 	"geminga/pkg/schemas/schema"
 	"geminga/pkg/schemas/schemacodec"
+	"geminga/pkg/security/auth"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
@@ -136,7 +137,7 @@ func (s *site) declare(own *schema.Schema) (int64, error) {
 }
 
 func (s *site) subscribe(own *schema.Schema) error {
-	return s.Catalog.Schemas.ConsumerSchema(s.t.Context(), topic, own, catalog.TopicUsed)
+	return s.Catalog.Schemas.ConsumerSchema(s.t.Context(), auth.Identity{Role: s.role}, topic, own, catalog.TopicUsed)
 }
 
 func TestPulsarReadsAvroRecords(t *testing.T) {

@@ -88,27 +88,22 @@ func checkCompatibility(c *call) (any, error) {
 	})
 }
 
-func (c *call) check(s *subjects.State, candidate *subjects.Candidate) error {
-	if c.values["version"] == "" {
-		if err := c.registry.Check(c.ctx, s, candidate); err != nil {
+// check predicts a registration, unless the path has the number of a version to compare with.
+func (c *call) check(s *subjects.State, candidate *subjects.Candidate) (err error) {
+	number := int32(subjects.Latest)
+	if c.values["version"] != "" {
+		if number, err = c.version(); err != nil {
 			return err
 		}
-		return c.Bridge.CheckWithTopic(c.ctx, c.subject, candidate)
 	}
-	number, err := c.version()
-	if err != nil {
-		return err
+	if number == subjects.Latest {
+		return c.Bridge.Check(c.ctx, s, c.subject, candidate)
 	}
-	switch v, _ := s.Version(c.subject, number, false); {
-	case v != nil:
-		err = c.registry.CheckAgainst(c.ctx, s, candidate, v)
-	case number != subjects.Latest:
-		err = fmt.Errorf("%w: %.300q has no version %d", subjects.ErrNoVersion, c.subject, number)
+	v, _ := s.Version(c.subject, number, false)
+	if v == nil {
+		return fmt.Errorf("%w: %.300q has no version %d", subjects.ErrNoVersion, c.subject, number)
 	}
-	if err != nil || number != subjects.Latest {
-		return err
-	}
-	return c.Bridge.CheckWithTopic(c.ctx, c.subject, candidate)
+	return c.registry.CheckAgainst(c.ctx, s, candidate, v)
 }
 
 func deleteSubject(c *call) (any, error) {

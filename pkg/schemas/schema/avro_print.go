@@ -259,3 +259,14 @@ func (a *AvroText) AsJSONSchema() string {
 	text, _ := json.Marshal(object{"title": a.root.name, "type": "object", "properties": properties}) // only texts
 	return string(text)
 }
+
+// OnlyNamesFields reports that a JSON Schema demands no more than a result of AsJSONSchema does.
+func OnlyNamesFields(text string) bool {
+	var outline struct {
+		Title, Type string
+		Properties  map[string]struct{ Description string }
+	}
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.DisallowUnknownFields()
+	return decoder.Decode(&outline) == nil && (outline.Type == "" || outline.Type == "object")
+}

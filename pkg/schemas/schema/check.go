@@ -24,14 +24,31 @@ func (r *Registry) CheckConsumer(ctx context.Context, id ID, s Schema, strategy 
 	return err
 }
 
-// CheckUpdate says whether the strategy allows s as the next version, and changes nothing.
-func (r *Registry) CheckUpdate(ctx context.Context, id ID, s Schema, strategy policy.SchemaStrategy) (err error) {
+// CheckUpdate returns the error that Register would, and changes nothing.
+func (r *Registry) CheckUpdate(ctx context.Context, id ID, s Schema, strategy policy.SchemaStrategy) error {
+	return r.checkUpdate(ctx, id, s.withoutOrigin(), strategy, r.peer)
+}
+
+// CheckStrategy is CheckUpdate for the peer, which applies its own rules itself.
+func (r *Registry) CheckStrategy(ctx context.Context, id ID, s Schema, strategy policy.SchemaStrategy) error {
+	return r.checkUpdate(ctx, id, s, strategy, nil)
+}
+
+func (r *Registry) checkUpdate(ctx context.Context, id ID, s Schema, strategy policy.SchemaStrategy, peer Peer) (err error) {
 	defer r.ended(id, RequestCheck, time.Now(), &err)
 	c, err := r.validate(ctx, s)
 	if err != nil {
 		return err
 	}
-	_, err = withHead(ctx, r, id, func(h head) (any, error) { return nil, r.check(ctx, h, c.hashed, producerRule(strategy)) })
+	_, err = withHead(ctx, r, id, func(h head) (any, error) {
+		switch _, err := r.admit(ctx, id, h, c, strategy, peer); {
+		case !errors.Is(err, ErrNotFound):
+			return nil, err
+		case peer == nil:
+			return nil, nil
+		}
+		return nil, peer.CheckAdding(ctx, id, s, !h.Live())
+	})
 	return err
 }
 

@@ -34,6 +34,14 @@ func decodeJSON(data []byte) (any, error) {
 	return tree, nil
 }
 
+// PlainJSON removes the comments that only Avro's Java parser allows. It returns any other text as it is.
+func PlainJSON(data []byte) []byte {
+	if plain := bytes.TrimSpace(withoutComments(data)); !json.Valid(data) && json.Valid(plain) {
+		return plain
+	}
+	return data
+}
+
 func withoutComments(data []byte) []byte {
 	out := make([]byte, 0, len(data))
 	for quoted := false; len(data) > 0; {

@@ -15,6 +15,10 @@ const AdoptedProperty = "registry.guid"
 type Peer interface {
 	// Adding is called before Register adds a version, perhaps more than once, and may refuse it.
 	Adding(ctx context.Context, id ID, s Schema, first bool) error
+	// CheckAdding returns the error that Adding would, and changes nothing.
+	CheckAdding(ctx context.Context, id ID, s Schema, first bool) error
+	// DecidesAlone reports that the topic's strategy does not apply to s, because the peer's own rules take its place.
+	DecidesAlone(ctx context.Context, id ID, s Schema) (bool, error)
 	// Named returns the schema that a schemaid.Version stands for, or ErrNotFound.
 	Named(ctx context.Context, name schemaid.Name, message int) (Schema, error)
 }

@@ -25,8 +25,15 @@ type Options struct {
 	OlderBrokers func() []string
 }
 
-// StrategyOf returns the strategy in force for a topic, or an error that is not retryable if it has no namespace.
-type StrategyOf func(context.Context, naming.TopicName) (policy.SchemaStrategy, error)
+// Strategy is the one in force for a topic.
+type Strategy struct {
+	Name policy.SchemaStrategy
+	// Chosen says that a policy of the topic or its namespace has set it, so it is not the broker's default.
+	Chosen bool
+}
+
+// StrategyOf returns an error that is not retryable if the topic has no namespace.
+type StrategyOf func(context.Context, naming.TopicName) (Strategy, error)
 
 // Bridge joins the two registries. Any goroutine may call it, and the methods with a context block.
 type Bridge struct {

@@ -7,6 +7,8 @@
 //	Pulsar's message          ─ Translator ───▶  a value that fails to decode, if the consumer's schema would misread it
 //	Pulsar's message          ─ Marker ───────▶  a record with a mark, while the topic has a subject
 //
+// verdict.go decides which rules a new version must pass, in the same way for both protocols.
+//
 // What is stored is never changed. The two registries are not changed in one transaction, and no reader depends on that: every
 // id is also a version of every topic (schemaid.Version), and a version that lacks an id gets one when it is fetched.
 //

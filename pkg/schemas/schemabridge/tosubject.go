@@ -1,7 +1,9 @@
 package schemabridge
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"geminga/pkg/messaging/naming"
@@ -14,37 +16,65 @@ import (
 // Adding implements schema.Peer. Only a topic's first version makes a subject: Kafka's consumers of a topic that had a schema
 // before the registry was turned on expect no marks.
 func (b *Bridge) Adding(ctx context.Context, id schema.ID, added schema.Schema, first bool) error {
-	if !b.Active() {
-		return nil
-	}
-	s, err := b.Subjects.Fresh(ctx)
-	if err != nil {
+	// The check comes first, so that a refused Protobuf file leaves no subjects of its imports behind.
+	if err := b.CheckAdding(ctx, id, added, first); err != nil {
 		return err
 	}
-	e := export{Bridge: b, topic: wholeTopic(id)}
-	names := b.Subjects.ValueSubjects(e.topic)
-	switch v := newest(s, names); {
-	case v != nil:
-		e.subject = v.Subject
-		e.hidden = added.Type == schema.JSON && s.SchemaOf(v).Type == subjects.JSON && s.UsedByClients(v.Subject)
-	case first && b.enabled:
-		e.subject = names[0]
-	default:
-		return nil
-	}
-	if _, err = e.run(ctx, added); isAny(err, subjects.ErrIncompatible, subjects.ErrNotPermitted, subjects.ErrFull) {
-		return fmt.Errorf("%w: the subject %q refuses it: %w", schema.ErrIncompatible, e.subject, err)
-	}
-	return ifRetryable(err)
+	return (&export{Bridge: b, topic: wholeTopic(id)}).offer(ctx, added, first)
+}
+
+// CheckAdding implements schema.Peer.
+func (b *Bridge) CheckAdding(ctx context.Context, id schema.ID, added schema.Schema, first bool) error {
+	return (&export{Bridge: b, topic: wholeTopic(id), dryRun: true}).offer(ctx, added, first)
 }
 
 // export gives a version of a topic's schema an id.
 type export struct {
 	*Bridge
-	topic   naming.TopicName
-	subject string
-	hidden  bool
-	imports map[string]subjects.Reference
+	topic       naming.TopicName
+	subject     string
+	hidden      bool
+	leftToTopic bool // see subjects.Candidate
+	dryRun      bool
+	imports     map[string]subjects.Reference
+}
+
+// errWouldAdd is how a dry run ends for a schema that is allowed and has no id yet.
+var errWouldAdd = errors.New("the schema would be added")
+
+// offer gives the topic's subject a version that is about to be added to the topic, and returns the subject's refusal.
+func (e *export) offer(ctx context.Context, added schema.Schema, first bool) error {
+	if !e.Active() {
+		return nil
+	}
+	s, err := e.Subjects.Fresh(ctx)
+	if err != nil {
+		return err
+	}
+	names := e.Subjects.ValueSubjects(e.topic)
+	v := newest(s, names)
+	switch {
+	case v != nil:
+		e.subject = v.Subject
+		// An outline must not displace a real JSON Schema.
+		e.hidden = added.Type == schema.JSON && !isJSONSchema(added) && s.SchemaOf(v).Type == subjects.JSON && !s.IsOutline(v)
+	case first && e.enabled:
+		e.subject = names[0]
+	default:
+		return nil
+	}
+	strategy, err := e.strategy(ctx, e.topic)
+	if err := ifRetryable(err); err != nil {
+		return err
+	}
+	e.leftToTopic = leftToTopic(added, strategy, first)
+	switch _, err = e.run(ctx, added); {
+	case isAny(err, subjects.ErrIncompatible, subjects.ErrNotPermitted, subjects.ErrFull):
+		return fmt.Errorf("%w: the subject %q refuses it: %w", schema.ErrIncompatible, e.subject, err)
+	case errors.Is(err, subjects.ErrInvalid) && v != nil && (s.UsedByClients(e.subject) || isJSONSchema(added)):
+		return fmt.Errorf("%w: the subject %q refuses it: %w", schema.ErrInvalid, e.subject, err)
+	}
+	return ifRetryable(err)
 }
 
 // run returns the mark for the version's messages, or nil if it has no counterpart.
@@ -66,7 +96,13 @@ func (e *export) run(ctx context.Context, s schema.Schema) (prefix []byte, err e
 		if id, ok := e.adoptedID(s); ok {
 			return schemaid.Prefix(id, path), nil
 		}
-		if content, err = e.withImports(ctx, file); err != nil {
+		content, err = e.withImports(ctx, file)
+		if errors.Is(err, errWouldAdd) {
+			c := subjects.Unregistered(e.subject, file)
+			c.LeftToTopic = e.leftToTopic
+			return nil, cmp.Or(e.Subjects.CheckForTopic(ctx, e.Subjects.Cached(), c), errWouldAdd)
+		}
+		if err != nil {
 			return nil, err
 		}
 	default:
@@ -127,5 +163,12 @@ func (e *export) register(
 	if v := c.Find(s, hidden); v != nil {
 		return subjects.Registered{Version: v, Schema: s.SchemaOf(v)}, nil
 	}
-	return e.Subjects.RegisterForTopic(ctx, c, e.topic, hidden)
+	c.LeftToTopic = e.leftToTopic || subject != e.subject // an import is compared as a part of the file that uses it
+	switch {
+	case !e.dryRun:
+		return e.Subjects.RegisterForTopic(ctx, c, e.topic, hidden)
+	case hidden:
+		return subjects.Registered{}, errWouldAdd
+	}
+	return subjects.Registered{}, cmp.Or(e.Subjects.CheckForTopic(ctx, s, c), errWouldAdd)
 }

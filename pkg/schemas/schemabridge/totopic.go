@@ -22,8 +22,8 @@ func (b *Bridge) topicOf(subject string) (naming.TopicName, bool) {
 
 // Register adds a version to a subject, and to the topic whose values that describes.
 func (b *Bridge) Register(ctx context.Context, subject string, c *subjects.Candidate) (done subjects.Registered, err error) {
-	if !c.Schema.Imported && c.Find(b.Subjects.Cached(), false) == nil {
-		if err := b.CheckWithTopic(ctx, subject, c); err != nil {
+	if !c.Schema.Imported {
+		if err := b.checkStrategy(ctx, b.Subjects.Cached(), subject, c); err != nil {
 			return done, err
 		}
 	}
@@ -32,26 +32,6 @@ func (b *Bridge) Register(ctx context.Context, subject string, c *subjects.Candi
 		err = b.adopt(ctx, b.Subjects.Cached(), topic, done.Version)
 	}
 	return done, err
-}
-
-// CheckWithTopic applies the topic's strategy if Pulsar's clients have given it a version: their consumers rely on that.
-func (b *Bridge) CheckWithTopic(ctx context.Context, subject string, c *subjects.Candidate) error {
-	topic, ok := b.topicOf(subject)
-	if !ok || c.Parsed == nil {
-		return nil
-	}
-	all, err := b.topics.All(ctx, schema.IDOf(topic))
-	if !slices.ContainsFunc(all, func(v schema.Stored) bool { return v.Properties[schema.AdoptedProperty] == "" }) {
-		return err
-	}
-	strategy, err := b.strategy(ctx, topic)
-	if err != nil {
-		return ifRetryable(err)
-	}
-	if err := b.topics.CheckUpdate(ctx, schema.IDOf(topic), forTopic(c.Parsed, all), strategy); err != nil {
-		return fmt.Errorf("the topic %s has a schema for Pulsar's clients: %w", topic, err)
-	}
-	return nil
 }
 
 // ifRetryable drops an error that a second attempt would meet again.

@@ -36,6 +36,9 @@ type Candidate struct {
 	// served. It cannot be compared, and the brokers decode no record with it.
 	Parsed *Parsed
 	Schema Schema // without an id, unless it is imported
+	// LeftToTopic lets the strategy of the subject's topic take the place of the default level, as long as the subject has only
+	// versions that were made for that topic.
+	LeftToTopic bool
 
 	version   Version
 	normalize bool
@@ -68,6 +71,14 @@ func (r *Registry) Prepare(ctx context.Context, s *State, req Request) (*Candida
 		own.GUID = cmp.Or(req.GUID, own.GUID)
 	}
 	return c, nil
+}
+
+// Unregistered returns a candidate that can only be checked. It is for a Protobuf file whose imports have no subjects yet.
+func Unregistered(subject string, file *protofile.File) *Candidate {
+	return &Candidate{
+		Parsed: &Parsed{Protobuf: file}, Schema: Schema{Content: Content{Type: Protobuf}},
+		version: Version{Subject: subject}, verdicts: map[direction]error{},
+	}
 }
 
 // parse also identifies the schema. It lets one through that does not parse if that is imported, or if the subject has imported it.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"geminga/pkg/schemas/schema"
 )
 
 // direction is one comparison of a candidate.
@@ -14,13 +16,14 @@ type direction struct {
 	backward bool // the candidate reads
 }
 
-// Check says why the subject's level does not allow the candidate as its next version, or nil.
+// Check says why the subject's level does not allow the candidate as its next version, or nil. A version that the subject has passes.
 func (r *Registry) Check(ctx context.Context, s *State, c *Candidate) error {
-	// The JSON Schema that is made for a topic demands nothing, so no real one could follow it.
-	earlier := slices.DeleteFunc(s.Versions(c.version.Subject, false), func(v *Version) bool {
-		return v.FromTopic && c.Schema.Type == JSON && s.SchemaOf(v).Type == JSON
-	})
-	if !strings.HasSuffix(s.InForce(c.version.Subject).Level, transitive) {
+	subject := c.version.Subject
+	if c.Find(s, false) != nil || c.LeftToTopic && !s.UsedByClients(subject) && s.Own(subject).Level == "" {
+		return nil
+	}
+	earlier := slices.DeleteFunc(s.Versions(subject, false), func(v *Version) bool { return c.Schema.Type == JSON && s.IsOutline(v) })
+	if !strings.HasSuffix(s.InForce(subject).Level, transitive) {
 		earlier = earlier[max(0, len(earlier)-1):]
 	}
 	for _, v := range slices.Backward(earlier) {
@@ -29,6 +32,23 @@ func (r *Registry) Check(ctx context.Context, s *State, c *Candidate) error {
 		}
 	}
 	return nil
+}
+
+// IsOutline reports that a version is the JSON Schema that was made of a topic's Avro definition. It demands nothing, so no real
+// JSON Schema could follow it.
+func (s *State) IsOutline(v *Version) bool {
+	stored := s.SchemaOf(v)
+	return v.FromTopic && stored.Type == JSON && schema.OnlyNamesFields(stored.Text)
+}
+
+// CheckForTopic is Check for RegisterForTopic. The mode of the whole registry does not stop a topic that has its subject to itself.
+func (r *Registry) CheckForTopic(ctx context.Context, s *State, c *Candidate) error {
+	if subject := c.version.Subject; s.UsedByClients(subject) || s.Own(subject).Mode != "" {
+		if err := s.checkMode(subject, readWrite); err != nil {
+			return err
+		}
+	}
+	return r.Check(ctx, s, c)
 }
 
 // CheckAgainst is Check with one version.

@@ -58,8 +58,8 @@ func (r *Registry) Register(ctx context.Context, c *Candidate) (done Registered,
 	return done, err
 }
 
-// RegisterForTopic is Register for a version of a topic's schema. The subject's level counts only if a client has registered
-// something there. A hidden version is soft-deleted from the start: it only gives an id to messages that exist.
+// RegisterForTopic is Register for a version of a topic's schema. A hidden version is not checked, and is soft-deleted from the start:
+// it only gives an id to messages that exist.
 func (r *Registry) RegisterForTopic(
 	ctx context.Context, c *Candidate, topic naming.TopicName, hidden bool,
 ) (done Registered, _ error) {
@@ -69,8 +69,8 @@ func (r *Registry) RegisterForTopic(
 			done = Registered{v, s.SchemaOf(v)}
 			return nil
 		}
-		if !hidden && s.UsedByClients(c.version.Subject) {
-			if err := cmp.Or(s.checkMode(c.version.Subject, readWrite), r.Check(ctx, s, c)); err != nil {
+		if !hidden {
+			if err := r.CheckForTopic(ctx, s, c); err != nil {
 				return err
 			}
 		}

@@ -58,7 +58,7 @@ func TestOnlyWholeStatesAreShown(t *testing.T) {
 	}
 	_, events := machine.Apply(changes{s.key(): nil, v.key(): nil}.txn(r.Cached()))
 	oneByOne(append(events[2:], events[:2]...))
-	if size := fmt.Sprint(r.Cached().Size, r.Cached().tree.Len()); size != "{0 0 0 0} 0" {
+	if size := fmt.Sprint(r.Cached().Size, r.Cached().tree.Len()); size != "{0 0 0 0 0} 0" {
 		t.Errorf("left over: %s", size)
 	}
 	_, events = machine.Apply(changes{Prefix + "format": v}.txn(r.Cached()))
