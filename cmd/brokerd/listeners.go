@@ -2,14 +2,16 @@ package main
 
 import (
 	"fmt"
+	"net/http"
 
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/frontend/console"
+	"geminga/pkg/frontend/schemaregistry"
 	"geminga/pkg/observe/health"
 )
 
 // openWebPorts opens the HTTP ports; the broker has opened those of the binary protocol.
-func (s *server) openWebPorts() (err error) {
+func (s *server) openWebPorts(registry *schemaregistry.Handler) (err error) {
 	for _, e := range s.conf.Binds {
 		if !s.conf.ServesScheme(e.Url.Scheme) {
 			s.log.Warn("a port of bindAddresses stays closed: its scheme is unknown or needs tlsCertificateFilePath", "entry", e.String())
@@ -17,6 +19,9 @@ func (s *server) openWebPorts() (err error) {
 	}
 	o := s.adminOptions()
 	o.Mounts, o.WebSocket = append(o.Mounts, s.gateways.mounts()...), s.gateways.webSocket != nil
+	o.Mounts = append(o.Mounts, admin.Mount{
+		Path: schemaregistry.WebPath + "/", Handler: http.StripPrefix(schemaregistry.WebPath, registry),
+	})
 	if s.conf.Console {
 		pages, err := console.New()
 		if err != nil {

@@ -175,10 +175,14 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if err := errors.Join(s.openRoster(), s.openGateways()); err != nil {
 		return err
 	}
-	if err := s.openWebPorts(); err != nil {
+	registry, err := s.newSchemaRegistry()
+	if err != nil {
 		return err
 	}
-	if err := s.openSchemaRegistry(); err != nil {
+	if err := s.openWebPorts(registry); err != nil {
+		return err
+	}
+	if err := s.openSchemaRegistry(registry); err != nil {
 		return err
 	}
 	s.log.With("cluster", s.conf.Cluster).Info("brokerd listens", s.portsForLog()...)

@@ -8,19 +8,19 @@ import (
 	"geminga/pkg/observe/health"
 )
 
-// openSchemaRegistry opens schemaRegistryPort, if that is set.
-func (s *server) openSchemaRegistry() error {
-	address, secure := s.conf.SchemaRegistryAddress()
-	if address == "" {
-		return nil
-	}
-	h, err := schemaregistry.New(schemaregistry.Options{
+func (s *server) newSchemaRegistry() (*schemaregistry.Handler, error) {
+	return schemaregistry.New(schemaregistry.Options{
 		Bridge: s.broker.Catalog.Schemas.Bridge, Authenticator: s.authenticator, Authorizer: s.broker.Catalog.Authorizer,
 		Origins: s.origins, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 		ClusterID: s.kafkaClusterID, Version: version.ThisBuild().Version, Commit: version.ThisBuild().Commit,
 	})
-	if err != nil {
-		return err
+}
+
+// openSchemaRegistry opens schemaRegistryPort, if that is set.
+func (s *server) openSchemaRegistry(h *schemaregistry.Handler) error {
+	address, secure := s.conf.SchemaRegistryAddress()
+	if address == "" {
+		return nil
 	}
 	o := health.Options{Address: address, Logger: s.log}
 	if secure {

@@ -110,6 +110,13 @@ func TestTransactions(t *testing.T) {
 	t.Log(runScript(t, "transactions.test.js", broker, facts{"transactionalId": markup}))
 }
 
+func TestSubjects(t *testing.T) {
+	needBrowser(t)
+	t.Parallel()
+	broker, _ := testkit.StartStandalone(t)
+	t.Log(runScript(t, "subjects.test.js", broker, facts{"markup": markup}))
+}
+
 func TestProtobuf(t *testing.T) {
 	needBrowser(t)
 	if !*testkit.Full {

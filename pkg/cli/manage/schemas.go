@@ -5,38 +5,78 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pmezard/go-difflib/difflib"
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/remote/adminclient"
-	"geminga/pkg/sys/textfile"
+	"geminga/pkg/schemas/protofile"
 )
-
-// maxSchemaFile has room for the largest schema with every byte behind a backslash.
-const maxSchemaFile = 8 << 20
 
 // Schemas returns the commands for schemas.
 func Schemas(s *session.Session) *cobra.Command {
-	add := schemaCommand(s, "add TOPIC [FILE]", "Add a version to a topic's schema", addSchema)
+	add := proposalCommand(s, "add TOPIC [FILE]", "Add a version to a topic's schema or to a subject", addSchema, addToSubject)
 	add.Long = "Adds the definition in the file (- for standard input). A primitive type, such as string, needs no file.\n" +
 		"Without --type, the file must end in .avsc or .proto, be in the format of pulsar-admin schemas upload,\n" +
-		"or be the output of geminga schemas show -o json."
-	add.Example = "  geminga schemas add orders order.avsc\n  geminga schemas add names --type string"
-	return session.Group("schemas", "Show, add, check and delete the schemas of topics",
-		s.AdminCommand("list TOPIC", "List the versions of a topic's schema", listSchemas),
-		s.AdminCommand("show TOPIC [VERSION]", "Print the definition of the newest version, or of another", showSchema),
+		"be saved from a schema registry's /versions/latest, or be the output of geminga schemas show -o json."
+	add.Example = "  geminga schemas add orders order.avsc\n  geminga schemas add names --type string\n" +
+		"  geminga schemas add --subject orders-value order.proto --reference money.proto=shop/money.proto"
+	return session.Group("schemas", "Show, add, check and delete the schemas of topics and the subjects of the registry",
+		s.AdminCommand("subjects [TEXT]", "List the subjects of the schema registry, or those that contain a text", listSubjects),
+		readingCommand(s, "list TOPIC", "List the versions of a topic's schema or of a subject", listSchemas),
+		readingCommand(s, "show TOPIC [VERSION]", "Print the definition of the newest version, or of another", showSchema),
+		readingCommand(s, "diff TOPIC [VERSION] [VERSION]", "Show what a version has changed, or how two versions differ", diffSchemas),
 		add,
-		schemaCommand(s, "check TOPIC [FILE]", "Check whether a new version is compatible, without adding it", checkSchema),
-		s.Destructive(s.AdminCommand("delete TOPIC", "Delete all versions of a topic's schema", deleteSchema)))
+		proposalCommand(s, "check TOPIC [FILE]", "Check whether a new version is compatible, without adding it",
+			checkSchema, checkWithSubject),
+		s.AdminCommand("level SUBJECT [LEVEL]", "Show or set the compatibility level of a subject", subjectLevel),
+		s.Destructive(schemaCommand(s, "delete TOPIC", "Delete all versions of a topic's schema or of a subject", deleteSchema)))
+}
+
+// schemaRun is a command on the subject, or on the topic in the first argument if subject is empty.
+type schemaRun func(ctx context.Context, c session.Call, subject string) error
+
+func schemaCommand(s *session.Session, use, short string, run schemaRun) *cobra.Command {
+	var isSubject bool
+	cmd := s.AdminCommand(use, short, func(ctx context.Context, c session.Call) error {
+		if isSubject {
+			return run(ctx, c, c.Args[0])
+		}
+		return run(ctx, c, "")
+	})
+	cmd.Flags().BoolVar(&isSubject, "subject", false, "the first argument is a subject of the schema registry, not a topic")
+	return cmd
+}
+
+// readingCommand turns to the subject of a topic that has no versions of its own, as with a JSON Schema.
+func readingCommand(s *session.Session, use, short string, run schemaRun) *cobra.Command {
+	return schemaCommand(s, use, short, func(ctx context.Context, c session.Call, subject string) error {
+		if subject != "" {
+			return run(ctx, c, subject)
+		}
+		topic, err := c.AnyTopic(c.Args[0])
+		if err != nil {
+			return err
+		}
+		if _, err = c.Admin.Schema(ctx, topic, adminclient.NewestVersion); adminclient.IsNotFound(err) {
+			subject, err = valueSubject(ctx, c, topic)
+		}
+		if err != nil {
+			return err
+		}
+		if subject != "" {
+			c.Warn("the topic has no schema for Pulsar's clients, so this is its subject " + subject)
+		}
+		return run(ctx, c, subject)
+	})
 }
 
 func versions(ctx context.Context, c session.Call) (naming.TopicName, []adminclient.Schema, error) {
@@ -48,7 +88,10 @@ func versions(ctx context.Context, c session.Call) (naming.TopicName, []admincli
 	return topic, all, err
 }
 
-func listSchemas(ctx context.Context, c session.Call) error {
+func listSchemas(ctx context.Context, c session.Call, subject string) error {
+	if subject != "" {
+		return listSubjectVersions(ctx, c, subject)
+	}
 	_, all, err := versions(ctx, c)
 	if err != nil {
 		return err
@@ -64,95 +107,161 @@ func listSchemas(ctx context.Context, c session.Call) error {
 	})
 }
 
-func showSchema(ctx context.Context, c session.Call) error {
+// versionArguments parses the arguments behind the first.
+func versionArguments(c session.Call) (numbers []int64, _ error) {
+	for _, given := range c.Args[1:] {
+		number, err := strconv.ParseInt(given, 10, 64)
+		if err != nil || number < 0 {
+			return nil, session.Invalidf("%q is not a version number: those of a topic count from 0, those of a subject from 1", given)
+		}
+		numbers = append(numbers, number)
+	}
+	return numbers, nil
+}
+
+// definitionOf returns a version as the broker has sent it, and its text in lines.
+func definitionOf(ctx context.Context, c session.Call, subject string, version int64) (answer any, text string, _ error) {
+	if subject != "" {
+		v, err := c.Admin.SubjectVersion(ctx, subject, version)
+		return v, indented(v.Schema), session.HintOn(session.NotFound, err, subjectsHint)
+	}
 	topic, err := c.AnyTopic(c.Args[0])
+	if err != nil {
+		return nil, "", err
+	}
+	v, err := c.Admin.Schema(ctx, topic, version)
+	return v, indented(cmp.Or(v.Data, v.Type)),
+		session.HintOn(session.NotFound, err, "geminga schemas list "+c.Args[0]+" shows the versions that exist.")
+}
+
+func indented(text string) string {
+	var out bytes.Buffer
+	if json.Indent(&out, []byte(text), "", "  ") != nil {
+		out.WriteString(text)
+	}
+	return strings.TrimSpace(out.String())
+}
+
+func showSchema(ctx context.Context, c session.Call, subject string) error {
+	numbers, err := versionArguments(c)
 	if err != nil {
 		return err
 	}
-	version := int64(adminclient.NewestVersion)
-	if len(c.Args) > 1 {
-		if version, err = strconv.ParseInt(c.Args[1], 10, 64); err != nil || version < 0 {
-			return session.Invalidf("%q is not a version number: versions count from 0", c.Args[1])
-		}
-	}
-	v, err := c.Admin.Schema(ctx, topic, version)
+	answer, text, err := definitionOf(ctx, c, subject, append(numbers, adminclient.NewestVersion)[0])
 	if err != nil {
-		return session.HintOn(session.NotFound, err, "geminga schemas list "+c.Args[0]+" shows the versions that exist.")
+		return err
 	}
-	return c.Show(v, func() {
-		var indented bytes.Buffer
-		if json.Indent(&indented, []byte(v.Data), "", "  ") != nil {
-			indented.WriteString(cmp.Or(v.Data, v.Type))
+	return c.Show(answer, func() { fmt.Fprintln(c.Out, text) })
+}
+
+func diffSchemas(ctx context.Context, c session.Call, subject string) error {
+	numbers, err := versionArguments(c)
+	if err == nil && len(numbers) < 2 {
+		numbers, err = withPredecessor(ctx, c, subject, numbers)
+	}
+	if err != nil {
+		return err
+	}
+	var lines [2][]string
+	for i, number := range numbers {
+		answer, text, err := definitionOf(ctx, c, subject, number)
+		if err != nil {
+			return err
 		}
-		fmt.Fprintln(c.Out, strings.TrimSpace(indented.String()))
+		lines[i] = difflib.SplitLines(comparableText(answer, text))
+	}
+	diff, err := difflib.GetUnifiedDiffString(difflib.UnifiedDiff{
+		A: lines[0], FromFile: fmt.Sprint("version ", numbers[0]), B: lines[1], ToFile: fmt.Sprint("version ", numbers[1]), Context: 3,
+	})
+	if err != nil {
+		return err
+	}
+	return c.Show(map[string]any{"from": numbers[0], "to": numbers[1], "diff": diff}, func() {
+		fmt.Fprint(c.Out, cmp.Or(diff, "The definitions are the same.\n"))
 	})
 }
 
-func schemaCommand(
-	s *session.Session, use, short string, run func(context.Context, session.Call, naming.TopicName, adminclient.Schema) error,
+// comparableText adds the references of a subject's version, and turns a topic's Protobuf descriptor into the text of its file.
+func comparableText(answer any, text string) string {
+	switch v := answer.(type) {
+	case adminclient.SubjectVersion:
+		lines := []string{text}
+		for _, r := range v.References {
+			lines = append(lines, fmt.Sprintf("reference %s=%s@%d", r.Name, r.Subject, r.Version))
+		}
+		return strings.Join(lines, "\n")
+	case adminclient.Schema:
+		if file, _, err := protofile.FromNative([]byte(v.Data)); err == nil {
+			source, _ := file.Text() // if it cannot be printed, the descriptors are compared
+			return cmp.Or(source, text)
+		}
+	}
+	return text
+}
+
+// withPredecessor returns the version before the given one, and that one. If none is given, it takes the newest.
+func withPredecessor(ctx context.Context, c session.Call, subject string, given []int64) (numbers []int64, err error) {
+	if subject != "" {
+		numbers, err = c.Admin.SubjectVersions(ctx, subject)
+	} else {
+		var all []adminclient.Schema
+		_, all, err = versions(ctx, c)
+		for _, v := range all {
+			numbers = append(numbers, v.Version)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(numbers)
+	at := len(numbers) - 1
+	if len(given) > 0 {
+		at = slices.Index(numbers, given[0])
+	}
+	if at < 1 {
+		return nil, session.Fail(session.NotFound, fmt.Errorf("%s has no such version, or none before it", c.Args[0]),
+			"geminga schemas list shows the versions that exist.")
+	}
+	return numbers[at-1 : at+1], nil
+}
+
+// proposalCommand returns a command that reads a new version from a file.
+func proposalCommand(
+	s *session.Session, use, short string,
+	onTopic func(context.Context, session.Call, naming.TopicName, adminclient.Schema) error,
+	onSubject func(context.Context, session.Call, string, adminclient.SubjectSchema) error,
 ) *cobra.Command {
-	var kind string
-	var proto protoFlags
-	var encoding session.Encoding
-	cmd := s.AdminCommand(use, short, func(ctx context.Context, c session.Call) error {
+	var flags schemaFlags
+	cmd := schemaCommand(s, use, short, func(ctx context.Context, c session.Call, subject string) error {
+		file, err := flags.read(ctx, c)
+		if err != nil {
+			return err
+		}
+		if subject != "" {
+			schema, err := flags.forSubject(file)
+			if err != nil {
+				return err
+			}
+			return session.HintOn(session.Conflict, onSubject(ctx, c, subject, schema),
+				"Change the schema, or the rule with geminga schemas level "+subject+" LEVEL.")
+		}
 		topic, err := c.AnyTopic(c.Args[0])
 		if err != nil {
 			return err
 		}
-		var path string
-		var text []byte
-		if len(c.Args) > 1 {
-			path = c.Args[1]
-			if text, err = c.ReadFile(ctx, path, maxSchemaFile); err != nil {
-				return err
-			}
-			if text, err = textfile.ToUTF8(text, encoding.Charset); err != nil {
-				return session.HintOfEncoding(fmt.Errorf("%s: %w", path, err))
-			}
-		}
-		schema, err := parseSchema(kind, path, bytes.TrimSpace(textfile.Clean(text)))
+		schema, err := flags.forTopic(ctx, c, file)
 		if err != nil {
-			return session.Fail(session.Usage, err, "Give --type, such as avro, json or string.")
+			return err
 		}
-		if schema.Type == "PROTOBUF_NATIVE" && !strings.HasPrefix(schema.Data, "{") {
-			schema.Data, err = proto.compile(ctx, c, path, schema.Data)
-			if err != nil {
-				return err
-			}
+		hint := "Give new and removed fields a default, or change the rule with geminga policies set " + c.Args[0] +
+			" schema-compatibility."
+		if err = onTopic(ctx, c, topic, schema); err != nil && strings.Contains(err.Error(), "the level is") {
+			hint = "Change the schema, or the subject's rule with geminga schemas level."
 		}
-		return session.HintOn(session.Conflict, run(ctx, c, topic, schema),
-			"Give new and removed fields a default, or change the rule with geminga policies set "+c.Args[0]+" schema-compatibility.")
+		return session.HintOn(session.Conflict, err, hint)
 	})
-	encoding.AddFlag(cmd)
-	proto.add(cmd)
-	cmd.Flags().StringVarP(&kind, "type", "t", "",
-		"the schema's `TYPE`: avro, json, protobuf, protobuf-native, string, int64 and so on")
-	session.CompleteWith(cmd, "type", "avro", "json", "protobuf", "protobuf-native", "string", "boolean", "int32",
-		"int64", "float", "double")
+	flags.add(cmd)
 	return cmd
-}
-
-func parseSchema(kind, path string, text []byte) (adminclient.Schema, error) {
-	var file struct {
-		Type         string
-		Schema, Data *string
-		Properties   map[string]string
-	}
-	kind = strings.ToUpper(strings.ReplaceAll(kind, "-", "_"))
-	wrapped := json.Unmarshal(text, &file) == nil && cmp.Or(file.Schema, file.Data) != nil
-	switch {
-	case wrapped:
-		return adminclient.Schema{
-			Type: cmp.Or(kind, file.Type), Data: *cmp.Or(file.Schema, file.Data), Properties: file.Properties,
-		}, nil
-	case kind != "":
-		return adminclient.Schema{Type: kind, Data: string(text)}, nil
-	case strings.EqualFold(filepath.Ext(path), ".proto"):
-		return adminclient.Schema{Type: "PROTOBUF_NATIVE", Data: string(text)}, nil
-	case strings.EqualFold(filepath.Ext(path), ".avsc"):
-		return adminclient.Schema{Type: "AVRO", Data: string(text)}, nil
-	}
-	return adminclient.Schema{}, errors.New("the type of the schema is not known")
 }
 
 func addSchema(ctx context.Context, c session.Call, topic naming.TopicName, schema adminclient.Schema) error {
@@ -177,7 +286,10 @@ func checkSchema(ctx context.Context, c session.Call, topic naming.TopicName, sc
 	return c.Done("The schema can be added to %s, whose strategy is %s.", session.Short(topic.String()), strategy)
 }
 
-func deleteSchema(ctx context.Context, c session.Call) error {
+func deleteSchema(ctx context.Context, c session.Call, subject string) error {
+	if subject != "" {
+		return deleteSubject(ctx, c, subject)
+	}
 	topic, all, err := versions(ctx, c)
 	if err != nil {
 		return err

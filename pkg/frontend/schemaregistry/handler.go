@@ -40,6 +40,9 @@ type Options struct {
 	Version, Commit string // of this build
 }
 
+// WebPath is where the web port serves the registry, for the console and geminga.
+const WebPath = "/admin/geminga/v1/registry"
+
 // Handler serves all routes.
 type Handler struct {
 	opts    Options
@@ -72,6 +75,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if status == http.StatusUnauthorized {
 		w.Header()["Www-Authenticate"] = h.opts.Authenticator.Schemes()
+		if r.Header.Get("Geminga-Forward") != "" { // the console: a browser would answer Basic with a dialog of its own
+			w.Header().Set("Www-Authenticate", "Bearer")
+		}
 	}
 	if c.changes && c.identity.Role != "" {
 		h.opts.Logger.Info("Audit", "role", c.identity.Role, "remote", r.RemoteAddr, "method", r.Method, "path", r.URL.EscapedPath(),

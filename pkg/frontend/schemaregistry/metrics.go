@@ -27,7 +27,7 @@ func newMetrics(provider metric.MeterProvider, size func() subjects.Size) (*metr
 		return err
 	}
 	requests, err := meter.Int64Counter("geminga.schema_registry.requests", metric.WithUnit("{request}"),
-		metric.WithDescription("Requests to schemaRegistryPort, by their HTTP status."))
+		metric.WithDescription("Requests to the schema registry, by their HTTP status."))
 	return &metrics{requests}, errors.Join(err,
 		gauge("geminga.schema_registry.versions", "{version}", "Versions of all subjects, the soft-deleted ones too.",
 			func() int { return size().Versions }),

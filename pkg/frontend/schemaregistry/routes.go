@@ -21,6 +21,7 @@ var routeTable = []route{
 	{"GET", "contexts", authz.AnyRole, listContexts},
 	{"GET", "v1/metadata/id", authz.AnyRole, getClusterID},
 	{"GET", "v1/metadata/version", authz.AnyRole, getBuild},
+	{"GET", "geminga/subjects", authz.AnyRole, listSummaries},
 	{"GET", "schemas/types", authz.AnyRole, constant([]string{subjects.JSON, subjects.Protobuf, subjects.Avro})},
 	{"GET", "schemas", authz.AnyRole, listSchemas},
 	{"GET", "schemas/ids/{id}", authz.AnyRole, getSchema},

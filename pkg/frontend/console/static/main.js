@@ -13,6 +13,7 @@ import { namespacePage } from './pages/namespace.js';
 import { overviewPage } from './pages/overview.js';
 import { replicationPage } from './pages/replication.js';
 import { schemasPage } from './pages/schemas.js';
+import { subjectPage } from './pages/subject.js';
 import { subscriptionsPage } from './pages/subscriptions.js';
 import { tenantsPage } from './pages/tenants.js';
 import { topicPage } from './pages/topic/topic.js';
@@ -33,7 +34,8 @@ const routes = [
   ['subscriptions', [0], subscriptionsPage, links.subscriptions()],
   ['groups', [0], groupsPage, links.groups],
   ['group', [0], groupPage, links.groups],
-  ['schemas', [0], schemasPage, links.schemas],
+  ['schemas', [0, 1], schemasPage, links.schemas],
+  ['subject', [0], subjectPage, links.schemas],
   ['replication', [0], replicationPage, links.replication],
   ['tenants', [0, 1], tenantsPage, links.tenants],
   ['namespaces', [2, 3], namespacePage, links.tenants],

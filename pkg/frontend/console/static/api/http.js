@@ -56,7 +56,8 @@ export function urlOf(path) {
 /** @param {string} text */
 function reasonIn(text) {
   try {
-    return String(JSON.parse(text).reason ?? '');
+    const { reason, message } = JSON.parse(text); // the schema registry calls it message
+    return String(reason ?? message ?? '');
   } catch {
     return '';
   }

@@ -427,3 +427,35 @@ export interface ScalableStats {
   producers: unknown[];
   subscriptions: Record<string, { type?: string; msgBacklog: number; msgRateOut: number; consumers: { consumerName: string; segmentIds: number[] }[] }>;
 }
+
+/** A subject of the schema registry. */
+export interface Subject {
+  subject: string;
+  type: string;
+  versions: number[];
+  level: string;
+  ownLevel: boolean;
+  mode: string;
+  topic?: string;
+  mayWrite: boolean;
+}
+
+export interface SchemaReference {
+  name: string;
+  subject: string;
+  version: number;
+}
+
+/** What can be registered in a subject. */
+export interface SubjectSchema {
+  schemaType?: string;
+  schema: string;
+  references?: SchemaReference[];
+  metadata?: unknown;
+  ruleSet?: unknown;
+}
+
+export interface SubjectVersion extends SubjectSchema {
+  version: number;
+  id: number;
+}

@@ -17,6 +17,12 @@ export const links = {
   groups: '#/groups',
   replication: '#/replication',
   schemas: '#/schemas',
+  subjects: '#/schemas/subjects',
+  /**
+   * @param {string} name
+   * @param {Query} [query]
+   */
+  subject: (name, query = {}) => `#/subject${queryText({ name, ...query })}`,
   tenants: '#/tenants',
   /** @param {string} [tab] */
   access: (tab = '') => `#/access${tab && `/${tab}`}`,
