@@ -65,14 +65,14 @@ func (a *Archive) Read(ledgers []ledgerlist.Ledger, first ledger.EntryID, max le
 
 // ReadExactly is Read from the location that the ledger's Copy names, and from no other.
 func (a *Archive) ReadExactly(l ledgerlist.Ledger, first ledger.EntryID, max ledger.Limits, done func([]ledger.Entry, error)) {
-	go func() { done(a.readThere([]ledgerlist.Ledger{l}, first, max)) }()
+	go func() { done(a.readLocated([]ledgerlist.Ledger{l}, first, max)) }()
 }
 
 func (a *Archive) readAnywhere(ledgers []ledgerlist.Ledger, first ledger.EntryID, max ledger.Limits) ([]ledger.Entry, error) {
 	var failure error
 	for _, at := range a.opts.Locate(ledgers[0].Copy) {
-		there := locatedAt(at, ledgers)
-		entries, err := a.readThere(there, first, max)
+		located := locatedAt(at, ledgers)
+		entries, err := a.readLocated(located, first, max)
 		if err == nil {
 			return entries, nil
 		}
@@ -80,7 +80,7 @@ func (a *Archive) readAnywhere(ledgers []ledgerlist.Ledger, first ledger.EntryID
 			failure = err
 		}
 		if at.Home && IsDamage(err) {
-			a.opts.Damaged(there[0], err)
+			a.opts.Damaged(located[0], err)
 		}
 	}
 	return nil, failure
@@ -89,17 +89,17 @@ func (a *Archive) readAnywhere(ledgers []ledgerlist.Ledger, first ledger.EntryID
 // locatedAt returns the first ledger in a location. Those that follow it in the same folder are likely to be there too.
 func locatedAt(at Location, ledgers []ledgerlist.Ledger) []ledgerlist.Ledger {
 	first := &ledgers[0].Copy
-	there := make([]ledgerlist.Ledger, 0, len(ledgers))
+	located := make([]ledgerlist.Ledger, 0, len(ledgers))
 	for _, l := range ledgers {
 		if l.Copy.Store != first.Store || l.Copy.Cluster != first.Cluster {
 			break
 		}
-		there = append(there, at.Of(l))
+		located = append(located, at.Of(l))
 	}
-	return there
+	return located
 }
 
-func (a *Archive) readThere(ledgers []ledgerlist.Ledger, first ledger.EntryID, max ledger.Limits) ([]ledger.Entry, error) {
+func (a *Archive) readLocated(ledgers []ledgerlist.Ledger, first ledger.EntryID, max ledger.Limits) ([]ledger.Entry, error) {
 	l := &ledgers[0]
 	entries, err := a.read(ledgers, first, max)
 	if IsDamage(err) {

@@ -144,8 +144,8 @@ func (r *repairer) sameSeries(target *ledgerlist.Ledger, listed ledgerlist.Ledge
 	}
 	listed.Group = ledgerlist.NoGroup
 	for _, at := range r.stores.Locations(r.state, listed.Copy) {
-		if there := at.Of(listed); seriesOf(&there) != seriesOf(target) {
-			all = append(all, there)
+		if located := at.Of(listed); seriesOf(&located) != seriesOf(target) {
+			all = append(all, located)
 		}
 	}
 	return all

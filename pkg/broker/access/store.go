@@ -37,7 +37,7 @@ const (
 	RecordsPerTxn = 500
 )
 
-// Errors that the caller can mend.
+// Errors in the request.
 var (
 	ErrTooMany     = fmt.Errorf("a cluster has at most %d ACLs, and as many users and quotas", MaxRecords)
 	ErrOlderBroker = errors.New("a broker runs an older build, which would not apply this: finish the upgrade first")

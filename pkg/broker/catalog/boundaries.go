@@ -72,8 +72,8 @@ func (b Boundaries) Named(name string) (r Range, _ error) {
 	if _, err := fmt.Sscanf(name+"\n", "0x%x_0x%x\n", &r.Low, &r.High); err != nil {
 		return r, fmt.Errorf("%w %.40q: expected a name like %s", ErrBadBundle, name, b.At(0))
 	}
-	if there := b.At(r.Low); there != r {
-		return r, fmt.Errorf("%w %s: the namespace has %s there", ErrBadBundle, r, there)
+	if found := b.At(r.Low); found != r {
+		return r, fmt.Errorf("%w %s: the namespace has %s there", ErrBadBundle, r, found)
 	}
 	return r, nil
 }

@@ -65,13 +65,13 @@ func tenantsIn(tenants, namespaces []metadata.Item) map[string]bool {
 	}
 	for _, item := range namespaces {
 		tenant := nameBelow(metadata.NamespacesPrefix, item)
-		if there, recorded := exists[tenant]; !there {
+		if present, recorded := exists[tenant]; !present {
 			if r, _ := decodeNamespace(item); r.exists() || !recorded && r.fields[fieldUnused] == nil {
 				exists[tenant] = true
 			}
 		}
 	}
-	maps.DeleteFunc(exists, func(_ string, there bool) bool { return !there })
+	maps.DeleteFunc(exists, func(_ string, present bool) bool { return !present })
 	return exists
 }
 

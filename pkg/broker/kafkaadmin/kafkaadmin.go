@@ -10,7 +10,7 @@ import (
 	"geminga/pkg/security/authz"
 )
 
-// Errors that a caller can mend.
+// Errors in the request.
 var (
 	ErrOff        = errors.New("the listener for Kafka's protocol is off: set kafkaListeners on every broker")
 	ErrNoGroup    = errors.New("no such Kafka group")
@@ -28,7 +28,7 @@ type Service struct {
 }
 
 // Groups are those that one broker coordinates. The methods check the permissions that Kafka's requests need. For a group that is
-// coordinated elsewhere they return a transient error.
+// coordinated elsewhere they return a retryable error.
 type Groups interface {
 	// List returns the groups that the caller may use.
 	List(ctx context.Context, who auth.Identity) ([]Summary, error)

@@ -18,7 +18,7 @@ import (
 	"geminga/pkg/sys/jobs"
 )
 
-// Errors that the caller can mend.
+// Errors in the request.
 var (
 	ErrNotFound = errors.New("the package does not exist")
 	ErrExists   = errors.New("the package exists already, and must be deleted first")

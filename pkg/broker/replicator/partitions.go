@@ -21,67 +21,67 @@ type remoteTopic struct {
 // prepareTopic makes sure that a topic is of the same kind in another cluster, and has at least as many partitions. A producer
 // must not come first: it could make that cluster create the topic in its own way.
 func (m *Manager) prepareTopic(ctx context.Context, to *remote, name naming.TopicName, create bool) error {
-	here, err := m.catalog.Partitions(ctx, name.Partitioned())
+	source, err := m.catalog.Partitions(ctx, name.Partitioned())
 	if err != nil {
 		return err
 	}
-	if here > 0 {
+	if source > 0 {
 		name = name.Partitioned()
 	}
-	wanted := adminclient.Topic{Name: name, Partitions: here}
+	wanted := adminclient.Topic{Name: name, Partitions: source}
 	for tried := false; ; tried = true {
-		there, err := to.describe(ctx, name)
+		target, err := to.describe(ctx, name)
 		if err != nil {
 			return err
 		}
 		// An answer of 0 is the truth if it stays after the topic should have been created.
-		there.missing = there.missing || there.unsure && !tried && (here > 0 || create)
-		if done, err := m.judge(to, wanted, there, create); done || err != nil {
+		target.missing = target.missing || target.unsure && !tried && (source > 0 || create)
+		if done, err := m.judge(to, wanted, target, create); done || err != nil {
 			return err
 		}
 		if m.opts.NoTopicCreation || tried {
-			return fmt.Errorf("%w: %s has %d partitions here, and there it is missing or has fewer", errRefused, name, here)
+			return fmt.Errorf("%w: %s has %d partitions here, and there it is missing or has fewer", errRefused, name, source)
 		}
-		if err := to.createOrGrow(ctx, wanted, there.missing); err != nil {
+		if err := to.createOrGrow(ctx, wanted, target.missing); err != nil {
 			return err
 		}
 	}
 }
 
 // judge reports whether the replicator can go on without creating or growing the topic there.
-func (m *Manager) judge(to *remote, here adminclient.Topic, there remoteTopic, create bool) (done bool, _ error) {
+func (m *Manager) judge(to *remote, source adminclient.Topic, target remoteTopic, create bool) (done bool, _ error) {
 	switch {
-	case !there.missing && (here.Partitions == 0) != (there.partitions == 0):
+	case !target.missing && (source.Partitions == 0) != (target.partitions == 0):
 		const format = "%w: %s has %d partitions here and %d there, where 0 is a topic without any"
-		return false, fmt.Errorf(format, errRefused, here.Name, here.Partitions, there.partitions)
-	case !there.missing && there.partitions >= here.Partitions:
+		return false, fmt.Errorf(format, errRefused, source.Name, source.Partitions, target.partitions)
+	case !target.missing && target.partitions >= source.Partitions:
 		return true, nil
 	case !create:
 		return false, errNoTopic
 	}
-	producerMayCreateIt := here.Partitions == 0 && (m.opts.NoTopicCreation || !here.Name.IsPersistent() || to.admin == nil)
+	producerMayCreateIt := source.Partitions == 0 && (m.opts.NoTopicCreation || !source.Name.IsPersistent() || to.admin == nil)
 	return producerMayCreateIt, nil
 }
 
 // describe asks a Pulsar before 3.0.6 by its admin REST, because the question by the binary protocol may create the topic there.
-func (r *remote) describe(ctx context.Context, name naming.TopicName) (there remoteTopic, _ error) {
+func (r *remote) describe(ctx context.Context, name naming.TopicName) (target remoteTopic, _ error) {
 	broker, err := r.Broker(ctx)
 	if err != nil {
-		return there, err
+		return target, err
 	}
 	exact := broker.Features.GetSupportsGetPartitionedMetadataWithoutAutoCreation()
 	if exact || r.admin == nil {
-		there.partitions, err = r.Partitions(ctx, name.String())
+		target.partitions, err = r.Partitions(ctx, name.String())
 	} else {
 		var t adminclient.Topic
 		t, err = r.admin.Topic(ctx, name)
-		there.partitions = t.Partitions
+		target.partitions = t.Partitions
 	}
 	if client.HasCode(err, pulsarpb.ServerError_TopicNotFound) || adminclient.IsNotFound(err) {
 		return remoteTopic{missing: true}, nil
 	}
-	there.unsure = there.partitions == 0 && (!exact || !name.IsPersistent())
-	return there, asRefusal(err, "asking for", name)
+	target.unsure = target.partitions == 0 && (!exact || !name.IsPersistent())
+	return target, asRefusal(err, "asking for", name)
 }
 
 // createOrGrow succeeds also if somebody else has been quicker.

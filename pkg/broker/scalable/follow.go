@@ -113,7 +113,7 @@ func (s *Service) FollowGraph(ctx context.Context, l Lookup, send func(*layout.R
 	return nil
 }
 
-// retry is that of the metadata, for all errors that pass by themselves.
+// retry is that of the metadata, for all retryable errors.
 func (s *Service) retry(ctx context.Context, try func(context.Context) error) error {
 	return s.env.Metadata.Retry(ctx, func(ctx context.Context) error {
 		err := try(ctx)

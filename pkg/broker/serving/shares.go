@@ -98,7 +98,7 @@ func (s *Subscriptions) ShareProgress(
 	if err == nil {
 		err = lt.topics.owners.Confirm(ctx, lt.Bundle)
 	}
-	return &progress, transientIfClosed(err)
+	return &progress, retryableIfClosed(err)
 }
 
 // MoveShare makes a share group go on at an offset of a partition, and forgets its deliveries there.
@@ -113,7 +113,7 @@ func (s *Subscriptions) MoveShare(ctx context.Context, name naming.TopicName, gr
 	if errors.Is(err, offsetlog.ErrOutOfRange) {
 		return fmt.Errorf("%w: %w", refusal.ErrNotAllowed, err)
 	}
-	return transientIfClosed(err)
+	return retryableIfClosed(err)
 }
 
 // skipRecords is Skip for the subscription of a share group. It does nothing for any other.
@@ -140,7 +140,7 @@ func (s *Subscriptions) skipRecords(ctx context.Context, name naming.TopicName, 
 	if err == nil {
 		err = p.Skip(ctx, lt.shareLog(log), n, committed)
 	}
-	return true, transientIfClosed(err)
+	return true, retryableIfClosed(err)
 }
 
 // shareLog is a partition as the broker itself reads it for a share group. No dispatch rate applies.
@@ -174,7 +174,7 @@ func (s *Subscriptions) DeleteShare(ctx context.Context, name naming.TopicName, 
 	return err
 }
 
-func transientIfClosed(err error) error {
+func retryableIfClosed(err error) error {
 	if errors.Is(err, offsetlog.ErrClosed) {
 		return errClosedMeanwhile
 	}

@@ -60,7 +60,7 @@ func (ps *peers) setUp(env Env, client *http.Client) {
 
 // find returns the URL of a topic's owner, or "" for this broker.
 func (ps *peers) find(ctx context.Context, name naming.TopicName) (string, error) {
-	if _, here := ps.lookups.LocateIfHere(name); here {
+	if _, isLocal := ps.lookups.LocateIfHere(name); isLocal {
 		return "", nil
 	}
 	ps.mu.Lock()

@@ -68,7 +68,7 @@ func (a *adapter) topic(serve topicHandler) http.HandlerFunc {
 // owner serves a request on the owner of its topic. Other brokers redirect.
 func (a *adapter) owner(serve topicHandler) http.HandlerFunc {
 	return a.topic(func(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
-		return a.owners.hereOrRedirect(w, r, name, func() error { return serve(name, w, r) })
+		return a.owners.serveOrRedirect(w, r, name, func() error { return serve(name, w, r) })
 	})
 }
 

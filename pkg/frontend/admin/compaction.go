@@ -42,12 +42,12 @@ func (a *topicsAPI) compactionStatus(ctx context.Context, name naming.TopicName)
 
 // serveCompaction says of a partitioned topic that it has succeeded only when all partitions have.
 func (a *topicsAPI) serveCompaction(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
-	here := func(p naming.TopicName) (processStatus, error) { return a.compactionStatus(r.Context(), p) }
+	local := func(p naming.TopicName) (processStatus, error) { return a.compactionStatus(r.Context(), p) }
 	return a.owners.plainOrPartitioned(w, r, name, func() error {
-		status, err := here(name)
+		status, err := local(name)
 		return reply(w, status, err)
 	}, func(n int) error {
-		each, err := queryPartitions(a.owners, r, name, n, partitionQuery[processStatus]{subpath: "/compaction", here: here})
+		each, err := queryPartitions(a.owners, r, name, n, partitionQuery[processStatus]{subpath: "/compaction", local: local})
 		whole, weight := processStatus{}, map[string]int{"SUCCESS": 1, "NOT_RUN": 2, "ERROR": 3, "RUNNING": 4}
 		for _, st := range each {
 			if weight[st.Status] > weight[whole.Status] {

@@ -127,15 +127,15 @@ func cursorStats(c *subscription.CursorInternals, added int64) object {
 }
 
 func (a *topicsAPI) serveInternalInfo(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
-	here := func(p naming.TopicName) (object, error) {
+	local := func(p naming.TopicName) (object, error) {
 		in, err := a.topics.Internals(r.Context(), p)
 		return internalInfo(&in), err
 	}
 	return a.owners.plainOrPartitioned(w, r, name, func() error {
-		info, err := here(name)
+		info, err := local(name)
 		return reply(w, info, err)
 	}, func(n int) error {
-		all, err := queryPartitions(a.owners, r, name, n, partitionQuery[object]{topicSubpath(r), here})
+		all, err := queryPartitions(a.owners, r, name, n, partitionQuery[object]{topicSubpath(r), local})
 		return reply(w, object{"version": 0, "partitions": all}, err)
 	})
 }

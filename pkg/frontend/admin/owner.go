@@ -49,13 +49,13 @@ const (
 
 func authoritative(r *http.Request) bool { return r.URL.Query().Get(queryAuthoritative) == "true" }
 
-func (f *forwarder) hereOrRedirect(w http.ResponseWriter, r *http.Request, name naming.TopicName, here func() error) error {
+func (f *forwarder) serveOrRedirect(w http.ResponseWriter, r *http.Request, name naming.TopicName, local func() error) error {
 	at, err := f.lookups.Locate(r.Context(), name, authoritative(r))
 	switch {
 	case err != nil:
 		return err
 	case at.Here:
-		return here()
+		return local()
 	}
 	return f.redirect(w, r, at)
 }
@@ -70,7 +70,7 @@ func (f *forwarder) plainOrPartitioned(
 	case n > 0:
 		return partitioned(n)
 	}
-	return f.hereOrRedirect(w, r, name, plain)
+	return f.serveOrRedirect(w, r, name, plain)
 }
 
 // redirect sends a request to where its topic is, or takes it there if the caller asks for that.
@@ -126,13 +126,13 @@ type peerCall struct {
 }
 
 // atOwner calls here if this broker owns the topic, and else sends c to the owner.
-func (f *forwarder) atOwner(ctx context.Context, name naming.TopicName, c peerCall, here func() error) error {
+func (f *forwarder) atOwner(ctx context.Context, name naming.TopicName, c peerCall, local func() error) error {
 	at, err := f.lookups.Locate(ctx, name, false)
 	switch {
 	case err != nil:
 		return err
 	case at.Here:
-		return here()
+		return local()
 	}
 	webURL, err := f.peerURL(at)
 	if err != nil {

@@ -71,7 +71,7 @@ func queryPartitions[T any](
 	err := onEachPartition(name, n, func(p naming.TopicName) error {
 		var v T
 		err := f.atOwner(r.Context(), p, peerCall{method: http.MethodGet, subpath: q.subpath, answer: &v}, func() (err error) {
-			v, err = q.here(p)
+			v, err = q.local(p)
 			return err
 		})
 		if err == nil {
@@ -91,5 +91,5 @@ func queryPartitions[T any](
 // partitionQuery is a GET of subpath for other brokers, and the function that answers it on this one.
 type partitionQuery[T any] struct {
 	subpath string
-	here    func(naming.TopicName) (T, error)
+	local   func(naming.TopicName) (T, error)
 }

@@ -32,15 +32,15 @@ func (a *subscriptionsAPI) replicationRoutes() []route {
 }
 
 func (a *subscriptionsAPI) serveReplicated(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
-	here := func(p naming.TopicName) (map[string]bool, error) {
+	local := func(p naming.TopicName) (map[string]bool, error) {
 		on, err := a.subscriptions.IsReplicated(r.Context(), p, subscriptionOf(r))
 		return map[string]bool{p.String(): on}, err
 	}
 	return a.owners.plainOrPartitioned(w, r, name, func() error {
-		status, err := here(name)
+		status, err := local(name)
 		return reply(w, status, err)
 	}, func(n int) error {
-		all, err := queryPartitions(a.owners, r, name, n, partitionQuery[map[string]bool]{topicSubpath(r), here})
+		all, err := queryPartitions(a.owners, r, name, n, partitionQuery[map[string]bool]{topicSubpath(r), local})
 		status := map[string]bool{}
 		for partition, answer := range all {
 			status[partition] = answer[partition]

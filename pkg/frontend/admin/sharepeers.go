@@ -66,10 +66,10 @@ type deadLettersAnswer struct {
 }
 
 // WriteDeadLetters has the owner of a partition store a record batch. If that is this broker, it calls here.
-func (t *TopicAdmin) WriteDeadLetters(ctx context.Context, name naming.TopicName, batch []byte, here func() error) error {
+func (t *TopicAdmin) WriteDeadLetters(ctx context.Context, name naming.TopicName, batch []byte, local func() error) error {
 	var answer deadLettersAnswer
 	path := pathDeadLetters + strings.TrimPrefix(topicPath(name), pathAdmin)
-	err := t.api.owners.atOwner(ctx, name, peerCall{method: http.MethodPost, path: path, body: batch, answer: &answer}, here)
+	err := t.api.owners.atOwner(ctx, name, peerCall{method: http.MethodPost, path: path, body: batch, answer: &answer}, local)
 	if err == nil && answer.Refused != "" {
 		return fmt.Errorf("%w%s", kafkaadmin.ErrBatchRefused, strings.TrimPrefix(answer.Refused, kafkaadmin.ErrBatchRefused.Error()))
 	}

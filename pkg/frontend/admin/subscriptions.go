@@ -66,15 +66,15 @@ func (a *subscriptionsAPI) listSubscriptions(name naming.TopicName, w http.Respo
 // withProperties collects a subscription's properties from the topic or from each partition, and answers what show makes of them.
 func (a *subscriptionsAPI) withProperties(show func(byTopic map[string]map[string]string) object) http.HandlerFunc {
 	return a.on.topic(func(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
-		here := func(p naming.TopicName) (map[string]string, error) {
+		local := func(p naming.TopicName) (map[string]string, error) {
 			return a.subscriptions.SubscriptionProperties(r.Context(), p, subscriptionOf(r))
 		}
 		return a.owners.plainOrPartitioned(w, r, name, func() error {
-			properties, err := here(name)
+			properties, err := local(name)
 			return reply(w, show(map[string]map[string]string{name.String(): properties}), err)
 		}, func(n int) error {
 			all, err := queryPartitions(a.owners, r, name, n, partitionQuery[map[string]string]{
-				subscriptionPath(subscriptionOf(r)) + "/properties", here,
+				subscriptionPath(subscriptionOf(r)) + "/properties", local,
 			})
 			return reply(w, show(all), err)
 		})

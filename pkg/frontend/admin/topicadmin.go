@@ -79,9 +79,9 @@ func (t *TopicAdmin) DeleteShare(ctx context.Context, name naming.TopicName, gro
 	})
 }
 
-func (t *TopicAdmin) onShare(ctx context.Context, name naming.TopicName, groupID string, call peerCall, here func() error) error {
+func (t *TopicAdmin) onShare(ctx context.Context, name naming.TopicName, groupID string, call peerCall, local func() error) error {
 	call.subpath, call.query = subpathShare, url.Values{"id": {groupID}}
-	err := ofOlderBuild(t.api.owners.atOwner(ctx, name, call, here))
+	err := ofOlderBuild(t.api.owners.atOwner(ctx, name, call, local))
 	if _, remote := errors.AsType[*peerError](err); remote && statusOf(err) == http.StatusMethodNotAllowed {
 		return fmt.Errorf("%w: %w", refusal.ErrNotAllowed, err)
 	}

@@ -92,7 +92,7 @@ func (a *topicsAPI) createPartitions(name naming.TopicName, w http.ResponseWrite
 	if name.IsPersistent() {
 		return create()
 	}
-	return a.owners.hereOrRedirect(w, r, name, create) // only the owner knows whether a topic of the name is open
+	return a.owners.serveOrRedirect(w, r, name, create) // only the owner knows whether a topic of the name is open
 }
 
 func (a *topicsAPI) updatePartitions(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
@@ -265,7 +265,7 @@ func (a *topicsAPI) terminate(name naming.TopicName, w http.ResponseWriter, r *h
 	if n, err := a.catalog.Partitions(r.Context(), name); err != nil || n > 0 {
 		return cmp.Or(err, fmt.Errorf("%w: %s has partitions, use terminate/partitions", refusal.ErrNotAllowed, name))
 	}
-	return a.owners.hereOrRedirect(w, r, name, func() error {
+	return a.owners.serveOrRedirect(w, r, name, func() error {
 		last, err := a.topics.Terminate(r.Context(), name)
 		return reply(w, wholeEntry(last), err)
 	})

@@ -107,24 +107,24 @@ func (a *transactionsAPI) atCoordinator(serve func(txn.ID, http.ResponseWriter, 
 		if err != nil {
 			return err
 		}
-		return a.hereOrRedirect(w, r, int(id.Most), func() error { return serve(id, w, r) })
+		return a.serveOrRedirect(w, r, int(id.Most), func() error { return serve(id, w, r) })
 	})
 }
 
-func (a *transactionsAPI) hereOrRedirect(w http.ResponseWriter, r *http.Request, coordinator int, here func() error) error {
+func (a *transactionsAPI) serveOrRedirect(w http.ResponseWriter, r *http.Request, coordinator int, local func() error) error {
 	switch at, err := a.service.Locate(r.Context(), coordinator, authoritative(r)); {
 	case err != nil:
 		return err
 	case !at.Here:
 		return a.owners.redirect(w, r, at)
 	}
-	return here()
+	return local()
 }
 
 // perCoordinator is a question that each coordinator answers for itself.
 type perCoordinator[T any] struct {
-	path string
-	here func(ctx context.Context, coordinator uint64) (T, error)
+	path  string
+	local func(ctx context.Context, coordinator uint64) (T, error)
 }
 
 // serve answers for the coordinator that the request names, or else calls whole with the answers of all that have been used.
@@ -137,8 +137,8 @@ func (q perCoordinator[T]) serve(a *transactionsAPI, w http.ResponseWriter, r *h
 	if err != nil {
 		return err
 	}
-	return a.hereOrRedirect(w, r, n, func() error {
-		v, err := q.here(r.Context(), uint64(n))
+	return a.serveOrRedirect(w, r, n, func() error {
+		v, err := q.local(r.Context(), uint64(n))
 		return reply(w, v, err)
 	})
 }
@@ -155,7 +155,7 @@ func (q perCoordinator[T]) gather(ctx context.Context, a *transactionsAPI) (map[
 			return err
 		}
 		if at.Here {
-			each[i], err = q.here(ctx, uint64(used[i]))
+			each[i], err = q.local(ctx, uint64(used[i]))
 			return err
 		}
 		webURL, err := a.owners.peerURL(at)

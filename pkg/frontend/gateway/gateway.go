@@ -130,7 +130,7 @@ func (g *Gateway) Refuse(w http.ResponseWriter, r *http.Request, err error) int 
 	return status
 }
 
-// statusOf takes an error that it does not know for one that passes, as those of the metadata and of connections do.
+// statusOf takes an error that it does not know for a retryable one, as those of the metadata and of connections are.
 func statusOf(err error) int {
 	_, tooLong := errors.AsType[*http.MaxBytesError](err)
 	for _, row := range []struct {

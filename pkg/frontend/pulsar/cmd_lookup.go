@@ -17,7 +17,7 @@ import (
 )
 
 // LOOKUP tells which broker serves a topic. Connect: this one, which now owns the topic's bundle. Redirect: the client asks
-// another broker with authoritative set, and that one takes the bundle if it is free, so there are few hops. A transient error is
+// another broker with authoritative set, and that one takes the bundle if it is free, so there are few hops. A retryable error is
 // retried for RetryFor, and only then answered as Failed, with lookupErrorCode.
 func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.LookupTopic

@@ -45,7 +45,7 @@ type errorCode struct {
 // errorCodes is the one table from errors to codes of the protocol; the first match counts.
 //
 // Clients look at the code, and also at the text: they take a code's name in any text for that code. Every client retries on
-// ServiceNotReady, so all transient errors have that code, and errorTable.text keeps fatal words out of their texts.
+// ServiceNotReady, so all retryable errors have that code, and errorTable.text keeps fatal words out of their texts.
 func errorCodes() []errorCode {
 	return []errorCode{
 		{authz.ErrDenied, pulsarpb.ServerError_AuthorizationError},
@@ -102,7 +102,7 @@ type errorTable struct {
 	fatal []string
 }
 
-// codeOf returns the code for an error. One that is not in the table counts as transient.
+// codeOf returns the code for an error. One that is not in the table counts as retryable.
 func (et *errorTable) codeOf(err error) protocol.ServerError {
 	for i := range et.codes {
 		if errors.Is(err, et.codes[i].sentinel) {
@@ -127,7 +127,7 @@ func fatalWords() []string {
 	}
 }
 
-// text returns the message for a client. Names that users choose may contain a fatal word: a transient error then gets a generic
+// text returns the message for a client. Names that users choose may contain a fatal word: a retryable error then gets a generic
 // text.
 func (et *errorTable) text(code protocol.ServerError, err error) string {
 	const most = 1000

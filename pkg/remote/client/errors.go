@@ -18,7 +18,7 @@ var (
 	ErrBadOption   = errors.New("invalid option")
 )
 
-// errDisconnected marks what another attempt may mend.
+// errDisconnected marks a retryable error.
 var errDisconnected = errors.New("not connected")
 
 // ServerError is a refusal by a broker.

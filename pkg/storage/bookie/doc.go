@@ -33,7 +33,7 @@
 //	fault       errors, and what to do about them       runindex    where a ledger's entries lie in the log
 //	settings    options                                 groupstate  a ledger group's state machine and snapshots
 //	meters      instruments                             grouplog    its Raft log, in the journal
-//	datadir     identity and other small files          mend        fetching what a replica lacks or has wrong
+//	datadir     identity and other small files          repair      fetching what a replica lacks or has wrong
 //	placement   which bookie holds which group          reclaim     the space of deleted ledgers
 //	peers       connections between bookies             replica     the ledger groups of this bookie
 //	raftnode    one hashicorp/raft and its guards       offline     inspect, verify, dump, salvage

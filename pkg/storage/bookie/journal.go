@@ -22,7 +22,7 @@ var errNeeded = errors.New("this bookie may hold the only copy of some entries")
 const othersLeadTimeout = 5 * time.Second
 
 // openJournal opens the journal. If its end is unreadable, as after a power loss, votes and acknowledged entries may be
-// gone, and all replicas must be rebuilt (mend.Rebuild). The bookie then starts only if each of its groups has another
+// gone, and all replicas must be rebuilt (repair.Rebuild). The bookie then starts only if each of its groups has another
 // leader with all entries. It checks twice, far enough apart for a leader without a quorum to step down.
 func (b *Bookie) openJournal() (*journal.Journal, error) {
 	o := b.opts

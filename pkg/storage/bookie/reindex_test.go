@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"geminga/pkg/storage/bookie/groupstate"
-	"geminga/pkg/storage/bookie/mend"
+	"geminga/pkg/storage/bookie/repair"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/vfs"
@@ -219,7 +219,7 @@ func TestReplicasOutlastADiskThatReadsNothing(t *testing.T) {
 	place, _ := g.Store.Group.PlaceOf(at.Run.Index)
 	bad := []string{g.FSM.View().Index.Layers[0].Name, journal.SegmentName(place.Segment)}
 	b.fs.FailIf(func(op simdisk.Op) bool { return op.Kind == simdisk.OpRead && slices.Contains(bad, op.Name) }, vfs.ErrUnreadable)
-	for tries := 0; g.Health.OK() && tries < 2*mend.MaxReadFailures; tries++ {
+	for tries := 0; g.Health.OK() && tries < 2*repair.MaxReadFailures; tries++ {
 		if g.Backfiller.Index.Rebuild(t.Context()) == nil {
 			t.Fatal("an index was made of nothing")
 		}

@@ -13,7 +13,7 @@ import (
 	"geminga/pkg/storage/bookie/fault"
 	"geminga/pkg/storage/bookie/grouplog"
 	"geminga/pkg/storage/bookie/groupstate"
-	"geminga/pkg/storage/bookie/mend"
+	"geminga/pkg/storage/bookie/repair"
 	"geminga/pkg/storage/bookie/replica"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/metadata"
@@ -250,7 +250,7 @@ func (c *cluster) fetchSnapshot(id, leader string, least uint64) raft.SnapshotMe
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	got, err := (&mend.Rebuild{Links: third.links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(c.t.Context(),
+	got, err := (&repair.Rebuild{Links: third.links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(c.t.Context(),
 		leader, least, snaps)
 	if err != nil {
 		c.t.Fatal(err)

@@ -12,8 +12,8 @@ import (
 
 	"go.opentelemetry.io/otel/sdk/metric"
 
-	"geminga/pkg/storage/bookie/mend"
 	"geminga/pkg/storage/bookie/offline"
+	"geminga/pkg/storage/bookie/repair"
 	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
@@ -136,7 +136,7 @@ func TestSumFindsAllDamage(t *testing.T) {
 	b.fs.FailIf(func(op simdisk.Op) bool { return op.Kind == simdisk.OpRead && op.Name == first }, vfs.ErrUnreadable)
 	state, there := g.FSM.View(), 0
 	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7},
-		mend.Verification{Generation: g.Backfiller.Generation()}) == 0 {
+		repair.Verification{Generation: g.Backfiller.Generation()}) == 0 {
 		t.Error("it is whole")
 	}
 	damaged := g.Backfiller.DamagedRecords()
@@ -173,7 +173,7 @@ func TestSumOfALedgerThatWasCutMeanwhile(t *testing.T) {
 		t.Fatal("what was discarded is still there")
 	}
 	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7},
-		mend.Verification{Generation: g.Backfiller.Generation()}) != 0 {
+		repair.Verification{Generation: g.Backfiller.Generation()}) != 0 {
 		t.Error("the ledger is wrong")
 	}
 }

@@ -38,10 +38,10 @@ func (c *chunk) slot(index uint64) (int, bool) {
 	return n, c.present[word]&bit != 0
 }
 
-func (c *chunk) mark(index uint64, there bool) {
+func (c *chunk) mark(index uint64, present bool) {
 	low := index % chunkSpan
 	bit := uint64(1) << (low % 64)
-	if there {
+	if present {
 		c.present[low/64] |= bit
 	} else {
 		c.present[low/64] &^= bit

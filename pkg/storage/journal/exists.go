@@ -12,7 +12,7 @@ import (
 
 // Exists reports whether a directory holds a segment, and returns the journal's unique id, or 0 if no header is readable. A
 // missing directory is no error.
-func Exists(fsys vfs.FS, dir string) (id uint64, there bool, err error) {
+func Exists(fsys vfs.FS, dir string) (id uint64, present bool, err error) {
 	names, err := fsys.List(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, false, fmt.Errorf("journal: list %s: %w", dir, err)
@@ -22,12 +22,12 @@ func Exists(fsys vfs.FS, dir string) (id uint64, there bool, err error) {
 		if !ok {
 			continue
 		}
-		there = true
+		present = true
 		if id, err = idIn(fsys, filepath.Join(dir, name), number); id != 0 || err != nil {
 			return id, true, err
 		}
 	}
-	return 0, there, nil
+	return 0, present, nil
 }
 
 // idIn reads the id in a segment's header, or 0 if that is invalid. Open reports an unknown version.

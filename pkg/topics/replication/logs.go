@@ -60,7 +60,7 @@ func (s *Snapshots) SetLog(cluster, log string) bool {
 // there has been restored from a backup. Stored then forgets all positions there and reports true.
 func (s *Snapshots) Stored(cluster string, at ledger.Position) bool {
 	for _, snapshot := range s.Complete {
-		if there, known := snapshot.Remote[cluster]; known && !withoutSeal(there).Less(at) {
+		if remote, known := snapshot.Remote[cluster]; known && !withoutSeal(remote).Less(at) {
 			s.forget(cluster)
 			return true
 		}

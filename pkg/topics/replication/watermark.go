@@ -53,9 +53,9 @@ func (w *Watermark) Complete(p ledger.Position) {
 }
 
 // Recover takes an entry that an earlier owner has stored here.
-func (w *Watermark) Recover(p, here ledger.Position, published uint64) {
+func (w *Watermark) Recover(p, local ledger.Position, published uint64) {
 	if !w.Stored.Less(p) {
-		w.Since = here
+		w.Since = local
 	}
 	w.Stored, w.LatestTime = p, max(w.LatestTime, published)
 }

@@ -128,12 +128,12 @@ func (o *Overview) topics(ctx context.Context, fresh bool) (*inventory.Snapshot,
 	return o.from.Topics(ctx, fresh)
 }
 
-func (o *Overview) broker(ctx context.Context, m ownership.Member, here, leader bool) Broker {
+func (o *Overview) broker(ctx context.Context, m ownership.Member, isSelf, leader bool) Broker {
 	ctx, cancel := context.WithTimeout(ctx, 2*partTimeout)
 	defer cancel()
 	b := Broker{Name: m.Name(), Leader: leader}
 	var err error
-	if here {
+	if isSelf {
 		b.Pulse = o.PulseHere(ctx)
 	} else {
 		b.Pulse, err = o.from.PulseAt(ctx, m)

@@ -44,7 +44,7 @@ type Owners interface {
 	MoveShare(ctx context.Context, partition naming.TopicName, groupID string, offset int64) error
 	DeleteShare(ctx context.Context, partition naming.TopicName, groupID string) error
 	// WriteDeadLetters calls here if this broker is the owner.
-	WriteDeadLetters(ctx context.Context, partition naming.TopicName, batch []byte, here func() error) error
+	WriteDeadLetters(ctx context.Context, partition naming.TopicName, batch []byte, local func() error) error
 	// ReserveMember asks all other brokers, and combines the answers. After an error, it has those of the brokers that gave one.
 	ReserveMember(ctx context.Context, r kafkaadmin.Reservation) (kafkaadmin.MemberState, error)
 }

@@ -29,11 +29,11 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	there, err := want.Find(o.FS, o.Journal.Dir)
+	present, err := want.Find(o.FS, o.Journal.Dir)
 	if err != nil {
 		return nil, err
 	}
-	if recorded && !there {
+	if recorded && !present {
 		return nil, fmt.Errorf("%w: it is gone; mount or name the directory that holds it. "+
 			"A bookie that lost its journal comes back under a new id", fault.ErrDamaged)
 	}
@@ -62,7 +62,7 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 type journalID uint64
 
 // ReadJournalID reads journalFile, if it exists. A damaged one reads as 0 and is written again.
-func ReadJournalID(fs vfs.FS, dir string) (m journalID, there bool, err error) {
+func ReadJournalID(fs vfs.FS, dir string) (m journalID, present bool, err error) {
 	b, err := ReadFile(fs, filepath.Join(dir, journalFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, false, nil
@@ -86,10 +86,10 @@ func (m journalID) encode() []byte {
 
 // Find reports whether dir holds a journal, and returns an error for that of another data directory. Unknown ids pass.
 func (m journalID) Find(fs vfs.FS, dir string) (bool, error) {
-	id, there, err := journal.Exists(fs, dir)
+	id, present, err := journal.Exists(fs, dir)
 	if err != nil || m == 0 || id == 0 || m == journalID(id) {
-		return there, err
+		return present, err
 	}
-	return there, fmt.Errorf("%w: it is that of another data directory; mount or name the one that belongs to this",
+	return present, fmt.Errorf("%w: it is that of another data directory; mount or name the one that belongs to this",
 		fault.ErrDamaged)
 }

@@ -66,7 +66,7 @@ type LedgerSum struct {
 }
 
 // Sums returns the digest of each ledger, by id, and of the whole state. They are computed afresh, so they reveal
-// corruption in memory. They do not cover the index; mend's running checksums do.
+// corruption in memory. They do not cover the index; package repair's running checksums do.
 func (s *State) Sums() (all []LedgerSum, digest uint64) {
 	table := crc64.MakeTable(crc64.ECMA)
 	all = make([]LedgerSum, 0, s.Machine.Len())

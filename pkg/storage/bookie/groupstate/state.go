@@ -34,7 +34,7 @@ const (
 	stateTrailer = 4
 	maxLayers    = 1024
 
-	stateComplete = 1 << 0 // the replica had all entries: see mend.Backfiller
+	stateComplete = 1 << 0 // the replica had all entries: see repair.Backfiller
 )
 
 type stateHead struct {

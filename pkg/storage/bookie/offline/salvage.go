@@ -202,7 +202,7 @@ func (d *Dir) checkNoPeers(s *Salvage) error {
 			return err
 		}
 		var info metadata.GroupInfo
-		if it, there := m.Get(metadata.GroupKey(s.Group)); there {
+		if it, present := m.Get(metadata.GroupKey(s.Group)); present {
 			if err := json.Unmarshal(it.Value, &info); err != nil {
 				return fmt.Errorf("record of group %d: %w", s.Group, err)
 			}

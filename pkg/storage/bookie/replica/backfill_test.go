@@ -10,7 +10,7 @@ import (
 
 	"geminga/pkg/storage/bookie/fault"
 	"geminga/pkg/storage/bookie/groupstate"
-	"geminga/pkg/storage/bookie/mend"
+	"geminga/pkg/storage/bookie/repair"
 	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/bookie/settings"
 	"geminga/pkg/storage/ledger"
@@ -123,7 +123,7 @@ func TestRecordIsReadOnceForAllItsRuns(t *testing.T) {
 		t.Errorf("it was not read once to be sent: %v, %v", out.GetMissing(), err)
 	}
 	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7},
-		mend.Verification{Generation: g.Backfiller.Generation()}) != 0 || reads.Load() != 1 {
+		repair.Verification{Generation: g.Backfiller.Generation()}) != 0 || reads.Load() != 1 {
 		t.Errorf("it was read %d times to be summed", reads.Load())
 	}
 	reads.Store(0)
@@ -144,11 +144,11 @@ func TestSumOfALogThatIsEmptied(t *testing.T) {
 	thaw()
 	state, before := g.FSM.View(), g.Backfiller.Generation()
 	done := g.Backfiller.Replacing()
-	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: before}) != 0 {
+	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, repair.Verification{Generation: before}) != 0 {
 		t.Error("entries are wrong that are not there any more")
 	}
 	done(true) // this wakes the backfiller, which may notice the missing record before the verifier does
-	wrong := g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()})
+	wrong := g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, repair.Verification{Generation: g.Backfiller.Generation()})
 	if wrong == 0 && g.Backfiller.Missing() == 0 {
 		t.Error("nobody has noticed that an entry is missing")
 	}

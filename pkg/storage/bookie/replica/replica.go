@@ -14,10 +14,10 @@ import (
 	"geminga/pkg/storage/bookie/fault"
 	"geminga/pkg/storage/bookie/grouplog"
 	"geminga/pkg/storage/bookie/groupstate"
-	"geminga/pkg/storage/bookie/mend"
 	"geminga/pkg/storage/bookie/meters"
 	"geminga/pkg/storage/bookie/peers"
 	"geminga/pkg/storage/bookie/raftnode"
+	"geminga/pkg/storage/bookie/repair"
 	"geminga/pkg/storage/bookie/settings"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
@@ -37,7 +37,7 @@ type Replica struct {
 	Store       grouplog.Store
 	Snapshots   *groupstate.SnapshotStore
 	FSM         *groupstate.FSM
-	Backfiller  *mend.Backfiller
+	Backfiller  *repair.Backfiller
 	Proposer    *proposer
 	fullWait    fullFollowerWait
 	stopped     chan struct{} // closed when the replica stops serving
@@ -85,7 +85,7 @@ func openReplica(closing context.Context, d Deps, info metadata.GroupInfo, faile
 	g.FSM = groupstate.NewFSM(g.Health)
 	g.Store = grouplog.NewStore(jg, d.Opts.RecentBytes, snaps, g.FSM.Logged)
 	g.Store.Clearing = func() func(bool) { return g.Backfiller.Replacing() }
-	g.Backfiller = mend.NewBackfiller(mend.Deps{
+	g.Backfiller = repair.NewBackfiller(repair.Deps{
 		Replica: g, ID: info.ID, Node: &g.Node, Store: g.Store, FSM: g.FSM, Opts: d.Opts, Metrics: d.Metrics,
 		Reserve: d.Reserve, Log: d.Log,
 	})

@@ -11,8 +11,8 @@ import (
 	"geminga/pkg/storage/bookie/fault"
 	"geminga/pkg/storage/bookie/grouplog"
 	"geminga/pkg/storage/bookie/groupstate"
-	"geminga/pkg/storage/bookie/mend"
 	"geminga/pkg/storage/bookie/placement"
+	"geminga/pkg/storage/bookie/repair"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/jobs"
@@ -89,7 +89,7 @@ func (set *Set) Run(ctx context.Context) {
 		}
 		again = nil
 		if !set.Reconcile(latest) {
-			again = time.After(mend.RepairRetry)
+			again = time.After(repair.RepairRetry)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"geminga/pkg/storage/bookie/fault"
 	"geminga/pkg/storage/bookie/grouplog"
-	"geminga/pkg/storage/bookie/mend"
+	"geminga/pkg/storage/bookie/repair"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/vfs"
@@ -201,14 +201,14 @@ func (set *Set) shutDown(ctx context.Context, g *Replica, cause error) bool {
 		case !fault.Judge(err).Retryable():
 			set.fail(err)
 			return false
-		case jobs.Pause(ctx, mend.RepairRetry) != nil:
+		case jobs.Pause(ctx, repair.RepairRetry) != nil:
 			return false
 		}
 	}
 }
 
 func (set *Set) retry(ctx context.Context, id ledger.GroupID, from replicaState) {
-	for from.recovers() && jobs.Pause(ctx, mend.RepairRetry) == nil {
+	for from.recovers() && jobs.Pause(ctx, repair.RepairRetry) == nil {
 		from = set.recover(ctx, id, from)
 	}
 }
@@ -224,7 +224,7 @@ func (set *Set) recover(ctx context.Context, id ledger.GroupID, from replicaStat
 // snapshot.
 func (set *Set) rebuild(ctx context.Context, id ledger.GroupID) bool {
 	cause := set.Cause(id)
-	r := &mend.Rebuild{
+	r := &repair.Rebuild{
 		Opts: set.deps.Opts, Group: set.deps.Journal.Group(uint32(id)), Links: set.deps.Links,
 		Metrics: set.deps.Metrics, Log: set.deps.Log,
 		Info: *set.peek(id).record, StatusOf: set.Ask, FirstUnusedGroup: set.FirstUnusedGroup,

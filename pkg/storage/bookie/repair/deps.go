@@ -1,4 +1,4 @@
-package mend
+package repair
 
 import (
 	"context"
@@ -50,8 +50,8 @@ func (d *Deps) peerIDs() []string {
 }
 
 func (d *Deps) gone(id ledger.ID, entry ledger.EntryID) bool {
-	st, there := d.FSM.State(id)
-	return !there || entry > st.Last
+	st, present := d.FSM.State(id)
+	return !present || entry > st.Last
 }
 
 // Repair schedules a damaged record to be fetched from a peer.

@@ -1,4 +1,4 @@
-package mend
+package repair
 
 import (
 	"cmp"
@@ -164,15 +164,15 @@ func (v *Verifier) verifyFetched(ctx context.Context, generation int, missing []
 		lacking[n.Ledger] = true
 	}
 	wrong := 0
-	var here []ledger.ID
+	var held []ledger.ID
 	for id := range touched {
 		if !lacking[id] {
-			here = append(here, id)
+			held = append(held, id)
 		} else if all {
 			q.Add(id)
 		}
 	}
-	for _, ids := range v.batches(state, here) {
+	for _, ids := range v.batches(state, held) {
 		wrong += v.VerifyLedgers(ctx, state, ids, Verification{Generation: generation, strict: all})
 		if ctx.Err() != nil || v.Generation() != generation {
 			return false // the next round verifies them
@@ -187,7 +187,7 @@ func (v *Verifier) verifyFetched(ctx context.Context, generation int, missing []
 	}
 	if all {
 		q.all.Store(false)
-		v.Log.Info("verified all ledgers of a rebuilt replica", "group", v.ID, "ledgers", len(here))
+		v.Log.Info("verified all ledgers of a rebuilt replica", "group", v.ID, "ledgers", len(held))
 	}
 	return true
 }

@@ -1,4 +1,4 @@
-package mend
+package repair
 
 import (
 	"cmp"
@@ -17,10 +17,10 @@ import (
 func (f *Backfiller) FindMissing() (_ []runindex.Record, more bool, _ *groupstate.Coverage, _ error) {
 	state := f.FSM.View()
 	damaged := f.DamagedRecords()
-	here, alone, coverage := runindex.IndexSet{}, len(f.peerIDs()) == 0, groupstate.NewCoverage()
+	held, alone, coverage := runindex.IndexSet{}, len(f.peerIDs()) == 0, groupstate.NewCoverage()
 	f.Store.Group.EachRecord(func(h journal.RecordInfo) bool {
 		if _, known := damaged[h.Index]; !known && !h.Damaged || h.InLog && (!known || !alone) {
-			here.Add(h.Index)
+			held.Add(h.Index)
 		}
 		return true
 	})
@@ -28,7 +28,7 @@ func (f *Backfiller) FindMissing() (_ []runindex.Record, more bool, _ *groupstat
 	err := state.Each(0, func(id ledger.ID, r runindex.Run) error {
 		coverage.Visit(id, r)
 		delete(damaged, r.Index)
-		if !here.Has(r.Index) {
+		if !held.Has(r.Index) {
 			missing.add(runindex.LedgerRun{Ledger: id, Run: r})
 		}
 		return nil

@@ -1,4 +1,4 @@
-package mend
+package repair
 
 import (
 	"maps"
@@ -76,8 +76,8 @@ func (q *quarantine) prune(m *ledger.Machine) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	maps.DeleteFunc(q.ledgers, func(id ledger.ID, _ int) bool {
-		_, there := m.State(id)
-		return !there
+		_, present := m.State(id)
+		return !present
 	})
 }
 

@@ -1,6 +1,0 @@
-// Package mend repairs replicas. Beside a live replica, the Backfiller fetches missing and damaged records, the IndexRepairer
-// rebuilds the index, and the Verifier quarantines ledgers whose checksum does not match. Reads of those entries answer
-// UNREADABLE meanwhile (TestBackfill). Entries that no replica has are listed in the status; all others are served.
-//
-// Rebuild is for a replica that cannot run. It clears the log only once a confirmed leader's snapshot is durable here.
-package mend
