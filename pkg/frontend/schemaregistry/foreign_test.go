@@ -38,7 +38,13 @@ func TestProtobufAsOtherToolsPrintIt(t *testing.T) {
 				message StockByShopEntry { option map_entry = true; optional string key = 1; optional int32 value = 2; } }`,
 			realMap, `{"stockByShop":{"a":1}}`,
 		},
-		"a map whose entry has another name": {text: `message M { repeated Pair n = 1; message Pair ` + entry + ` }`, value: `{"n":[{"key":"a","value":1}]}`},
+		"a map whose entry begins in lower case": {
+			`message M { repeated moreEntry more = 1; message moreEntry ` + entry + ` }`, `message M { map<string, int32> more = 1; }`,
+			`{"more":{"a":1}}`,
+		},
+		"an entry that two fields use": {
+			text: `message M { repeated Pair n = 1; Pair first = 2; message Pair ` + entry + ` }`, value: `{"n":[{"key":"a","value":1}]}`,
+		},
 	} {
 		subject := strings.ReplaceAll(name, " ", "_")
 		d := s.register(subject, subjects.Protobuf, proto3+c.text)

@@ -88,11 +88,8 @@ func editOptions(file *descriptorpb.FileDescriptorProto, keep func(*descriptorpb
 func repairMaps(messages []*descriptorpb.DescriptorProto) {
 	for _, parent := range messages {
 		for _, nested := range parent.NestedType {
-			if takeMapEntryOption(nested) && isMapIn(parent, nested) {
-				nested.Options.MapEntry, nested.OneofDecl = new(true), nil
-				for _, field := range nested.Field { // proto3's optional is printed for them, and has no place in a map
-					field.Proto3Optional, field.OneofIndex = nil, nil
-				}
+			if takeMapEntryOption(nested) {
+				makeMap(parent, nested)
 			}
 		}
 		takeMapEntryOption(parent)
@@ -113,14 +110,23 @@ func takeMapEntryOption(m *descriptorpb.DescriptorProto) (isSet bool) {
 	return isSet
 }
 
-// isMapIn reports whether protoc would have made the entry for a field of the parent.
-func isMapIn(parent, entry *descriptorpb.DescriptorProto) bool {
+// makeMap turns an entry into what protoc would have made for the one field that uses it. That includes its name: Confluent's Java
+// client 7.6 calls the entry of the field "more" moreEntry, and a later client prints the same file with a real map.
+func makeMap(parent, entry *descriptorpb.DescriptorProto) {
 	f := entry.Field
 	if len(f) != 2 || f[0].GetName() != "key" || f[0].GetNumber() != 1 || f[1].GetName() != "value" || f[1].GetNumber() != 2 {
-		return false
+		return
 	}
-	return slices.ContainsFunc(parent.Field, func(field *descriptorpb.FieldDescriptorProto) bool {
-		return field.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED &&
-			strings.HasSuffix("."+field.GetTypeName(), "."+entry.GetName()) && entry.GetName() == defaultJSONName("_"+field.GetName())+"Entry"
+	users := slices.DeleteFunc(slices.Clone(parent.Field), func(field *descriptorpb.FieldDescriptorProto) bool {
+		return !strings.HasSuffix("."+field.GetTypeName(), "."+entry.GetName())
 	})
+	if len(users) != 1 || users[0].GetLabel() != descriptorpb.FieldDescriptorProto_LABEL_REPEATED {
+		return
+	}
+	name := defaultJSONName("_"+users[0].GetName()) + "Entry"
+	entry.Name, users[0].TypeName = &name, new(name)
+	entry.Options.MapEntry, entry.OneofDecl = new(true), nil
+	for _, field := range f { // proto3's optional is printed for them, and has no place in a map
+		field.Proto3Optional, field.OneofIndex = nil, nil
+	}
 }
