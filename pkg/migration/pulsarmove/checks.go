@@ -64,7 +64,7 @@ func (c checker) checkSettings() {
 	}
 	const larger = "Pulsar takes larger messages than Geminga, and one of them would stop its topic's copy."
 	switch from, to := c.pulsar.number("maxMessageSize"), c.geminga.number("maxMessageSize"); {
-	case from > to && from > entryformat.DefaultMaxMessageSize:
+	case from > to && from > entryformat.LargestMaxMessageSize:
 		c.found.Add(migration.Note, fmt.Sprintf("%s Geminga's maxMessageSize is %d, and cannot be as high as %d.", larger, to, from))
 	case from > to:
 		c.found.Add(migration.Note, fmt.Sprintf("%s Set maxMessageSize=%d.", larger, from))
