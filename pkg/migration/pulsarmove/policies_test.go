@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	descriptors "geminga/pkg/messaging/policy"
 )
 
 func unchanged(place) (policyValue, bool) { return unset, false }
@@ -110,5 +112,14 @@ func TestWhatLetsAReaderIn(t *testing.T) {
 	}
 	if got := admittingReader(typesField, `["Exclusive"]`); got != unset {
 		t.Error(got)
+	}
+}
+
+// Such a policy would delete messages that have not been copied, or that consumers on the other cluster have not read.
+func TestAPolicyThatCanDeleteMessagesIsOffDuringAMigration(t *testing.T) {
+	for _, d := range descriptors.All() {
+		if d.Loses != "" && specialCases()[d.Name()].off == unset {
+			t.Errorf("%s has no value for off in specialCases", d.Name())
+		}
 	}
 }
