@@ -277,6 +277,9 @@ campaign.balance: build ## 200 topics, five of them hot, while brokers come and 
 	$(INTEGRATION) -timeout 30m -v -run '^TestBalance$$' ./cluster -bin ../../$(BIN) -balance.phase 50s $(ARGS)
 
 SERIALIZERS ?= $(BIN)/serializers
+campaign.large: build ## messages of 32 MiB, also in replication, compaction and share groups; ARGS='-older DIR' adds a bookie of 0.4
+	$(INTEGRATION) -timeout 15m -v -run 'LargestSize|LargeMessages' ./kafka -full $(ARGS)
+
 campaign.registry: build ## Confluent's serializers for Python, Go and Node beside Pulsar's clients, while a broker is killed
 	integration/serializers/install.sh "$(SERIALIZERS)"
 	$(INTEGRATION) -timeout 15m -v -run 'TestConfluentSerializers|TestGeneratedPairsOfSchemas' ./kafka -registry.serializers "$(abspath $(SERIALIZERS))" $(ARGS)

@@ -51,6 +51,10 @@ func (s *server) watchFormat(ctx context.Context) {
 		for _, item := range items {
 			if err := metadata.CheckFormat(item); item.Key == metadata.ClusterKey && errors.Is(err, metadata.ErrNewerFormat) {
 				s.fail(ctx, err)
+			} else if item.Key == metadata.ClusterKey && metadata.FormatOf(item) >= metadata.FormatWithLargeEntries &&
+				s.neededFormat() < metadata.FormatWithLargeEntries {
+				s.log.Warn("another broker has or had a larger maxMessageSize: Pulsar consumers on this one cannot receive larger messages",
+					"maxMessageSize", s.conf.BrokerOptions().MaxMessageSize)
 			}
 		}
 	})

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -85,11 +84,38 @@ func (s *groupSite) wantValues(topic string, want [][]byte) {
 	}
 }
 
-var olderBuild = flag.String("kafka.older", "", "a directory with the bookied of version 0.4; without it, the test of that is skipped")
+func TestLargeMessagesAreReplicatedCompactedAndShared(t *testing.T) {
+	if !*testkit.Full {
+		t.Skip("needs -full")
+	}
+	east, west := standaloneForGroups(t, allowsLargest, "clusterName=east"), standaloneForGroups(t, allowsLargest, "clusterName=west")
+	east.options = []kgo.Opt{kgo.ProducerBatchMaxBytes(largestMessage), kgo.ProducerBatchCompression(kgo.NoCompression())}
+	record := fmt.Sprintf(`{"serviceUrl":"http://%s","brokerServiceUrl":%q}`, west.brokers[0].HTTP, west.service)
+	east.rest("PUT", "clusters/west", record)
+	east.rest("POST", "tenants/public", `{"allowedClusters":["east","west"]}`)
+	east.rest("POST", "namespaces/public/default/replication", `["east","west"]`)
+	east.createWith("t", "cleanup.policy=compact")
+	west.createWith("t")
+	east.createWith("letters", allowsDeadLetters)
+	east.useDeadLetterTopic("workers", "letters")
+
+	random := randomBytes(largestMessage)
+	want := [][]byte{random[1000:], random[1001:]}
+	for _, value := range want {
+		testkit.AllSucceed(t, east.client().ProduceSync(east.ctx(), &kgo.Record{Topic: "t", Key: []byte("k"), Value: value}).FirstErr())
+	}
+	west.wantValues("t", want)
+	east.rejectShared("workers", "t", 2)
+	east.wantValues("letters", want)
+	east.compactNow("t-partition-0")
+	if left := east.readUntil("t", 1); len(left) != 1 || !bytes.Equal(left[0].Value, want[1]) {
+		t.Errorf("the compaction has left %d records", len(left))
+	}
+}
 
 func TestLargeMessagesAreRefusedBesideAnOlderBuild(t *testing.T) {
-	if *olderBuild == "" {
-		t.Skip("needs -kafka.older")
+	if *testkit.OlderBin == "" {
+		t.Skip("needs -older, with the bookied of version 0.4")
 	}
 	ctx, dir := testkit.Deadline(t, 2*time.Minute), t.TempDir()
 	current := testkit.Must[string](t)(filepath.Abs("../../bin"))
@@ -105,7 +131,7 @@ func TestLargeMessagesAreRefusedBesideAnOlderBuild(t *testing.T) {
 		}
 	}
 	install(current, "brokerd")
-	install(*olderBuild, "bookied")
+	install(*testkit.OlderBin, "bookied")
 	c := testkit.Must[*harness.Cluster](t)(harness.NewCluster(harness.Options{Bin: dir, Dir: t.TempDir(), Bookies: 1}))
 	defer c.Kill()
 	testkit.AllSucceed(t, c.Start(ctx))
@@ -118,6 +144,6 @@ func TestLargeMessagesAreRefusedBesideAnOlderBuild(t *testing.T) {
 	testkit.Restart(ctx, t, c.Bookies[0])
 	testkit.Restart(ctx, t, broker)
 	testkit.RoundTrip(ctx, t, testkit.NewClient(t, c.URLs[0]), "t")
-	install(*olderBuild, "bookied")
+	install(*testkit.OlderBin, "bookied")
 	exits(c.Bookies[0], "newer build: format 4")
 }

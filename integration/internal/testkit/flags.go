@@ -18,7 +18,7 @@ var (
 		"run TestSecure*, and give TestKills and TestChaos a cluster with TLS, tokens and authorization")
 	ChaosRounds = flag.Int("chaos.rounds", 0, "rounds of TestChaos; 0 skips it")
 	OlderBin    = flag.String("older",
-		"", "directory of the daemons of a build without cluster UUIDs, for TestUUIDAcrossUpgradeAndRollback")
+		"", "directory of the daemons of an older build; each test that uses it says of which")
 	Otelcol       = flag.String("otelcol", "", "the OpenTelemetry Collector that TestCollector runs")
 	BalancePhase  = flag.Duration("balance.phase", 0, "how long TestBalance gives the brokers after each change; 0: skip it")
 	BalanceRate   = flag.Float64("balance.rate", 1000, "messages a second over all topics")
