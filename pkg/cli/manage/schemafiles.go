@@ -93,6 +93,10 @@ func parseSchema(path string, text []byte) schemaFile {
 	}
 	if json.Unmarshal(text, &wrapped) != nil || cmp.Or(wrapped.Text, wrapped.Data) == nil {
 		kind := map[string]string{".proto": protobufNative, ".avsc": "AVRO"}[strings.ToLower(filepath.Ext(path))]
+		var keywords map[string]json.RawMessage
+		if json.Unmarshal(text, &keywords) == nil && keywords["$schema"] != nil {
+			kind = cmp.Or(kind, "JSON")
+		}
 		return schemaFile{SubjectSchema: adminclient.SubjectSchema{Type: kind, Schema: string(text)}, path: path}
 	}
 	file := schemaFile{wrapped.SubjectSchema, wrapped.Properties, path}

@@ -140,7 +140,8 @@ func explainKafka(err error) error {
 	case errors.Is(err, kafkamove.ErrNoSuch):
 		return session.Fail(session.NotFound, err, "geminga migrate plan without names lists the topics.")
 	case errors.Is(err, migration.ErrNoMove):
-		return session.Fail(session.NotFound, err, "geminga migrate copy begins a move.")
+		return session.Fail(session.NotFound, err, "geminga migrate copy begins a migration. To repeat one that was rolled back, "+
+			"first delete its topics on Geminga. If a rollback was interrupted, run rollback again.")
 	case kafkaclient.Denied(err), errors.Is(err, registrycopy.ErrDenied):
 		return session.Fail(session.Denied, err, "A move must read and describe everything on Kafka, and needs a superuser on Geminga.")
 	case errors.Is(err, kafkaclient.ErrUnreachable), errors.Is(err, registrycopy.ErrUnreachable):
@@ -296,7 +297,8 @@ func (m *kafkaMove) rollback(ctx context.Context) error {
 func explainRollback(err error) error {
 	switch {
 	case errors.Is(err, migration.ErrBlocked):
-		return session.Fail(session.Conflict, err, "Geminga keeps all records. Run rollback again; --accept-gaps goes on despite gaps.")
+		return session.Fail(session.Conflict, err, "Geminga keeps all records. Remove the cause, and run rollback again. "+
+			"If the cause is listed as a gap, --accept-gaps ignores it.")
 	case errors.Is(err, migration.ErrStalled):
 		return session.Fail(session.Unreachable, err, "Run rollback again. --patience waits longer, and --force waits for no group.")
 	case errors.Is(err, migration.ErrNoMove):

@@ -49,9 +49,8 @@ func newReturner(o *Options, l *journal, p *partition, offsets []*groupOffset) *
 // run copies the records, compares them, and translates the groups' offsets.
 func (r *returner) run(ctx context.Context, c clients) error {
 	err := r.copyAll(ctx, c)
-	if errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.InvalidTimestamp) || errors.Is(err, kerr.InvalidRecord) {
-		return fmt.Errorf("%w: %w. Change the topic's config on Kafka so that it accepts the record, and run rollback again",
-			migration.ErrBlocked, err)
+	if advice := adviceOnRefusal(err); advice != "" {
+		return fmt.Errorf("%w: %w. On Kafka, %s, and run rollback again", migration.ErrBlocked, err, advice)
 	}
 	if err != nil {
 		return err
@@ -63,6 +62,21 @@ func (r *returner) run(ctx context.Context, c clients) error {
 	onGeminga := r.readGeminga(ctx, c)
 	r.compare(onGeminga, onKafka)
 	return errors.Join(onKafka.err, r.checkWhole(onGeminga))
+}
+
+// adviceOnRefusal returns what lets Kafka accept a record that Geminga has accepted, or "" for any other error.
+func adviceOnRefusal(err error) string {
+	switch {
+	case errors.Is(err, kerr.MessageTooLarge):
+		return "raise the topic's max.message.bytes to the value that it has on Geminga"
+	case errors.Is(err, kerr.RecordListTooLarge):
+		return "raise the topic's segment.bytes above the size of its largest record"
+	case errors.Is(err, kerr.InvalidTimestamp):
+		return "raise the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
+	case errors.Is(err, kerr.InvalidRecord):
+		return "change the topic's config so that it accepts the record; a compacted topic refuses a record without a key"
+	}
+	return ""
 }
 
 // copyAll counts the records on Kafka again whenever Kafka refuses a sequence number. That happens when another run is ahead, and

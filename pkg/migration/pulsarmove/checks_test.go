@@ -58,10 +58,11 @@ func TestACompactionThatWouldKeepLessIsABlocker(t *testing.T) {
 func TestSizesThatDifferAreNamed(t *testing.T) {
 	const larger = "note: Pulsar takes larger messages than Geminga, and one of them would stop its topic's copy. "
 	for want, sizes := range map[string][2]int{
-		"":                                     {5 << 20, 5 << 20},
-		larger + "Set maxMessageSize=5242880.": {5 << 20, 1 << 20},
-		larger + "Geminga's maxMessageSize is": {10 << 20, 5 << 20},
-		"note: Geminga takes larger":           {1 << 20, 5 << 20},
+		"":                                      {5 << 20, 5 << 20},
+		larger + "Set maxMessageSize=5242880.":  {5 << 20, 1 << 20},
+		larger + "Set maxMessageSize=10485760.": {10 << 20, 5 << 20},
+		larger + "Geminga's maxMessageSize is":  {40 << 20, 5 << 20},
+		"note: Geminga takes larger":            {1 << 20, 5 << 20},
 	} {
 		c := checker{testNames, settings{"maxMessageSize": sizes[0]}, settings{"maxMessageSize": sizes[1]}, &migration.Findings{}}
 		c.checkSettings()
