@@ -38,7 +38,7 @@ func TestWhichOptionsChange(t *testing.T) {
 		Subscriptions.WholeBatchesOnly Subscriptions.DelayedDeliveryStrict Subscriptions.ReadRetryMin Subscriptions.ReadRetryMax
 		Subscriptions.ActiveConsumerFailoverDelay Subscriptions.ActiveConsumerFailoverConsistentHashing
 		Subscriptions.SubscriptionKeySharedHashRanges Subscriptions.SubscriptionKeySharedConsistentHashingReplicaPoints
-		Subscriptions.KeySharedPermitAllowanceBytes Subscriptions.SharedPermitAllowanceBytes`)
+		Subscriptions.KeySharedPermitAllowanceBytes Subscriptions.SharedPermitAllowanceBytes Subscriptions.MaxMessageSize`)
 	var before, next Options
 	var changeEach func(name string, f reflect.Value)
 	changeEach = func(name string, f reflect.Value) {
