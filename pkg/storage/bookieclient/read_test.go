@@ -165,6 +165,11 @@ func TestNeighbouringLedgersAreReadFromOneReplica(t *testing.T) {
 	f := newFakeCluster(t, 3, 1)
 	c := f.client(t, nil)
 	ready(t, c, 1)
+	for deadline := time.Now().Add(5 * time.Second); len(c.topology.current().groups[1].replicas) < 3; <-time.After(time.Millisecond) {
+		if time.Now().After(deadline) { // a group is ready as soon as the address of its leader is known
+			t.Fatal("the addresses of the other replicas are not known")
+		}
+	}
 	var asked atomic.Int64
 	f.setHooks(hooks{read: func(b *fakeBookie, _ *bookiepb.ReadRequest) bookiepb.Code {
 		asked.Store(int64(b.index))
