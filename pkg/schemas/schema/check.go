@@ -41,7 +41,7 @@ func (r *Registry) checkUpdate(ctx context.Context, id ID, s Schema, strategy po
 		return err
 	}
 	_, err = withHead(ctx, r, id, func(h head) (any, error) {
-		switch _, err := r.admit(ctx, id, h, c, strategy, peer); {
+		switch _, err := r.admit(ctx, h, c, admission{id, strategy, peer}); {
 		case !errors.Is(err, ErrNotFound):
 			return nil, err
 		case peer == nil:

@@ -121,7 +121,7 @@ func (r *Registry) register(ctx context.Context, id ID, s Schema, strategy polic
 		return 0, err
 	}
 	// The lock is taken only when there is something to write, and everything is then read again under it.
-	version, err := withHead(ctx, r, id, func(h head) (int64, error) { return r.admit(ctx, id, h, c, strategy, peer) })
+	version, err := withHead(ctx, r, id, func(h head) (int64, error) { return r.admit(ctx, h, c, admission{id, strategy, peer}) })
 	if !errors.Is(err, ErrNotFound) {
 		return version, err
 	}
@@ -131,7 +131,7 @@ func (r *Registry) register(ctx context.Context, id ID, s Schema, strategy polic
 	}
 	defer unlock()
 	return withHead(ctx, r, id, func(h head) (int64, error) {
-		if version, err := r.admit(ctx, id, h, c, strategy, peer); !errors.Is(err, ErrNotFound) {
+		if version, err := r.admit(ctx, h, c, admission{id, strategy, peer}); !errors.Is(err, ErrNotFound) {
 			return version, err
 		}
 		if peer != nil {
@@ -143,14 +143,21 @@ func (r *Registry) register(ctx context.Context, id ID, s Schema, strategy polic
 	})
 }
 
+// admission is who decides about a new version of a topic's schema.
+type admission struct {
+	id       ID
+	strategy policy.SchemaStrategy
+	peer     Peer // may be nil
+}
+
 // admit returns the version that is equal to c, or why c may not be added, or ErrNotFound if it may.
-func (r *Registry) admit(ctx context.Context, id ID, h head, c candidate, strategy policy.SchemaStrategy, peer Peer) (int64, error) {
+func (r *Registry) admit(ctx context.Context, h head, c candidate, a admission) (int64, error) {
 	if version, err := r.versionOf(ctx, h, c.fingerprint); !errors.Is(err, ErrNotFound) {
 		return version, err
 	}
-	refusal := r.check(ctx, h, c.hashed, producerRule(strategy))
-	if peer != nil && errors.Is(refusal, ErrIncompatible) {
-		if alone, err := peer.DecidesAlone(ctx, id, c.Schema); alone || err != nil {
+	refusal := r.check(ctx, h, c.hashed, producerRule(a.strategy))
+	if a.peer != nil && errors.Is(refusal, ErrIncompatible) {
+		if alone, err := a.peer.DecidesAlone(ctx, a.id, c.Schema); alone || err != nil {
 			refusal = err
 		}
 	}

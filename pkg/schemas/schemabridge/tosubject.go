@@ -56,8 +56,7 @@ func (e *export) offer(ctx context.Context, added schema.Schema, first bool) err
 	switch {
 	case v != nil:
 		e.subject = v.Subject
-		// An outline must not displace a real JSON Schema.
-		e.hidden = added.Type == schema.JSON && !isJSONSchema(added) && s.SchemaOf(v).Type == subjects.JSON && !s.IsOutline(v)
+		e.hidden = wouldDisplace(added, s, v)
 	case first && e.enabled:
 		e.subject = names[0]
 	default:
@@ -75,6 +74,11 @@ func (e *export) offer(ctx context.Context, added schema.Schema, first bool) err
 		return fmt.Errorf("%w: the subject %q refuses it: %w", schema.ErrInvalid, e.subject, err)
 	}
 	return ifRetryable(err)
+}
+
+// wouldDisplace reports that the outline which is made for a topic's schema would take the place of a real JSON Schema.
+func wouldDisplace(added schema.Schema, s *subjects.State, newest *subjects.Version) bool {
+	return added.Type == schema.JSON && !isJSONSchema(added) && s.SchemaOf(newest).Type == subjects.JSON && !s.IsOutline(newest)
 }
 
 // run returns the mark for the version's messages, or nil if it has no counterpart.
