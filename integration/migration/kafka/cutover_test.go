@@ -164,7 +164,7 @@ func (p pair) rollback() {
 	}
 	old.configure("back", "max.message.bytes", "80") // so that the next run ends after the first records
 	old.hasConfig("back", "max.message.bytes", "80")
-	p.migrate("rollback --yes back", 6, "accepts the record")
+	p.migrate("rollback --yes back", 6, "raise the topic's max.message.bytes")
 	old.configure("back", "max.message.bytes", "100000")
 	old.hasConfig("back", "max.message.bytes", "100000")
 	p.migrate("rollback --yes back", 0, "the 8 records", "4 groups")
