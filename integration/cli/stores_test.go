@@ -99,6 +99,7 @@ func TestACloneDeletesNothingUntilItSeparates(t *testing.T) {
 	clone.ok("produce", "scratch", "x")
 	clone.ok("topics", "delete", "scratch", "--yes")
 	clone.fails(6, "history has forked", "backup", "prune")
+	testkit.AwaitTrue(t, "the original to see the clone", func() bool { return original.command("cluster", "status").Run() != nil })
 	original.wantProblem("history has forked")
 	clone.ok("stores", "separate")
 	for _, b := range []broker{clone, original} {
