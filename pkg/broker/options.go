@@ -51,6 +51,7 @@ type Options struct {
 	Incarnation string // random at each start if empty
 	Version     string // what CONNECTED says
 	ClusterName string // prefix of generated producer names
+	Rack        string // the rack or availability zone of this broker; "": not known
 
 	AdvertisedWebURL string            // http:// of the admin API, for requests about topics that are served here
 	Listeners        map[string]string // advertisedListeners: service URLs by name
