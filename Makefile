@@ -438,6 +438,7 @@ measure.restart: build ## a bookie's start after a kill, with 1, 5 and 10 GiB
 gen: ## rpc/, from the .proto files
 	$(call tool,gen)
 
+conf: PGO = off
 conf: build ## deploy/conf, from the daemons' settings
 	env -i ./$(BIN)/brokerd config > deploy/conf/brokerd.conf
 	env -i ./$(BIN)/bookied config > deploy/conf/bookied.conf
