@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"geminga/pkg/frontend/admin/overview"
@@ -66,7 +67,7 @@ func (s *server) awaitWritable(ctx context.Context) error {
 }
 
 func (s *server) warnings() []string {
-	all := append(s.client.Storage().Warnings(), s.broker.Stores.Warnings()...)
+	all := slices.Concat(s.client.Storage().Warnings(), s.broker.Stores.Warnings(), s.broker.Topics.Stuck.Warnings())
 	for _, b := range s.bookies {
 		if err := b.Unreadable(); err != nil {
 			all = append(all, b.BookieID()+": "+err.Error())

@@ -50,6 +50,14 @@ groups:
           summary: "The broker at {{ $labels.instance }} cannot create a ledger"
           description: Producers wait or fail. Its /readyz says whether bookies are full or missing.
 
+      - alert: GemingaTopicStuck
+        expr: geminga_broker_stuck_topics > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} topic(s) on the broker at {{ $labels.instance }} do not finish opening or closing"
+          description: Their clients wait. Save the broker's log, which names the topics and has the goroutine stacks. Then restart it.
+
       - alert: GemingaDiskFillingUp
         expr: min without (dir) (geminga_bookie_disk_free_bytes / geminga_bookie_disk_size_bytes) < 0.15
         for: 5m

@@ -60,7 +60,7 @@ func (o *options) runList(ctx context.Context, on, path string) (result, error) 
 	for _, t := range left {
 		fmt.Printf("    %s: %s\n", t.name, t.reason)
 	}
-	return r, ctx.Err()
+	return r, errors.Join(ctx.Err(), servers.Faults())
 }
 
 func (o *options) runAll(ctx context.Context, l list, logs string) []error {

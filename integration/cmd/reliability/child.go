@@ -45,12 +45,7 @@ func runCluster(j *job, events *json.Encoder, v *verdict) error {
 	// The messages are checked after a failed round too.
 	_, err = c.network.Heal()
 	errs = append(errs, err, c.start(), c.load.check(v))
-	for _, m := range c.all {
-		if fault := m.Fault(); fault != "" {
-			errs = append(errs, fmt.Errorf("%s: %s", m.Name, fault))
-		}
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, c.Faults())...)
 }
 
 func (c *cluster) runRounds(events *json.Encoder) error {

@@ -44,6 +44,7 @@ type Cluster struct {
 	opts            Options
 	service, gossip []string // of the bookies
 	members         []string // of the metadata group, as bookied init wants them
+	madeBrokers     []*Proc  // by NewBroker, whether or not they are among Brokers
 }
 
 // NewCluster initializes the data directories and writes the command lines. Nothing runs yet.
@@ -196,9 +197,9 @@ func (c *Cluster) NewBroker(sets ...string) (*Proc, error) {
 		"gossipJoin=" + strings.Join(c.gossip, ","),
 	})
 	c.URLs = append(c.URLs, "pulsar://"+addrs[0])
-	return c.secureBroker(&Proc{
-		Name: name, Env: c.opts.Env, Args: withSets(args, sets), HTTP: addrs[1], Log: filepath.Join(c.opts.Dir, name+".log"),
-	})
+	p := &Proc{Name: name, Env: c.opts.Env, Args: withSets(args, sets), HTTP: addrs[1], Log: filepath.Join(c.opts.Dir, name+".log")}
+	c.madeBrokers = append(c.madeBrokers, p)
+	return c.secureBroker(p)
 }
 
 // fixPorts puts the ports that are asked for in place of the free ones.
@@ -291,6 +292,22 @@ func (c *Cluster) Logs(lines int) string {
 		fmt.Fprintf(&b, "=== %s\n%s\n", p.Name, p.Tail(lines))
 	}
 	return b.String()
+}
+
+// Faults returns the Fault of every process that has run. That includes brokers of NewBroker that are not among Brokers.
+func (c *Cluster) Faults() error {
+	var errs []error
+	checked := map[string]bool{}
+	for _, p := range append(c.All(), c.madeBrokers...) {
+		if _, err := os.Stat(p.Log); err != nil || checked[p.Log] {
+			continue
+		}
+		checked[p.Log] = true
+		if fault := p.Fault(); fault != "" {
+			errs = append(errs, fmt.Errorf("%s: %s", p.Name, fault))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // NewStandalone returns one brokerd with embedded bookies.

@@ -162,7 +162,7 @@ func (p *Proc) Tail(n int) string {
 }
 
 // Fault returns the first sign in the log that the daemon is broken, however the clients fared: a report of the race
-// detector, a panic, or the runtime giving up. It is empty when there is none.
+// detector, a panic, the runtime giving up, or a topic that is stuck. It is empty when there is none.
 func (p *Proc) Fault() string {
 	b, err := os.ReadFile(p.Log)
 	if err != nil {
@@ -173,7 +173,21 @@ func (p *Proc) Fault() string {
 			return string(b[at:min(len(b), at+4000)])
 		}
 	}
-	return ""
+	return stuckTopics(string(b))
+}
+
+// stuckTopics returns what a broker has logged about topics that did not finish opening or closing, with all goroutine stacks.
+func stuckTopics(log string) string {
+	var report strings.Builder
+	unquote := strings.NewReplacer(`\n`, "\n", `\t`, "\t")
+	for line := range strings.Lines(log) {
+		for _, message := range []string{`"topic is stuck"`, `"topic is no longer stuck"`, `"goroutine stack"`} {
+			if strings.Contains(line, message) {
+				report.WriteString(unquote.Replace(line))
+			}
+		}
+	}
+	return report.String()
 }
 
 // binary returns the path of a built daemon.

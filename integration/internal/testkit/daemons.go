@@ -78,8 +78,8 @@ func StartCluster(t *testing.T, o harness.Options) *harness.Cluster {
 			t.Log(c.Logs(60))
 		}
 		c.Kill()
-		for _, p := range c.All() {
-			CheckSound(t, p)
+		if err := c.Faults(); err != nil {
+			t.Error(err)
 		}
 	})
 	if err := c.Start(Deadline(t, time.Minute)); err != nil {

@@ -38,6 +38,7 @@ func (ts *Registry) deleteTopic(lt *Loaded, force bool, done func(error)) {
 	lt.entry.onlyVisited = false
 	lt.entry.beginClosing(done)
 	ts.mu.Unlock()
+	ts.Stuck.watch(lt, stepDeleting)
 	lt.Limit.Close()
 	lt.Topic.Delete(true, func(err error) { ts.finishDelete(lt, err) })
 }
@@ -68,6 +69,7 @@ func (ts *Registry) forceDelete(name naming.TopicName, b *ownership.Bundle, done
 		lt = ts.addLocked(name, b)
 		lt.entry.beginClosing(done)
 		ts.mu.Unlock()
+		ts.Stuck.watch(lt, stepDeleting)
 		env := ts.TopicEnv.Ledger
 		env.Executor, env.Epoch = lt.Exec, b.Epoch
 		managedledger.Remove(env, topic.Key(name), func(err error) {

@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"log/slog"
 	"time"
 
 	"geminga/pkg/broker/ownership"
@@ -40,3 +41,5 @@ func (lt *Loaded) PublishRate() Rate {
 
 func (ts *Registry) KeepTombstones(d time.Duration) { ts.opts.Compaction.KeepTombstones = d }
 func (ts *Registry) KeysPerRound(n int)             { ts.opts.Compaction.keysPerRound = n }
+
+func LogStacks(log *slog.Logger, profile string, room int) { logStacks(log, profile, room) }

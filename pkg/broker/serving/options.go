@@ -80,6 +80,7 @@ func New(
 	}
 	ts := &Registry{
 		opts: &o, log: o.Logger, life: life, meta: meta, catalog: records, owners: owners, crowded: make(chan struct{}, 1),
+		Stuck: newStuckTopics(o.Logger),
 	}
 	ts.Openings.PacerLimits, ts.closings.PacerLimits, ts.cleanups.PacerLimits = openingPace(), closingPace(), closingPace()
 	ts.compactions.SetLimit(compactionsAtOnce)

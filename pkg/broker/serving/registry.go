@@ -62,6 +62,7 @@ type Registry struct {
 	numberings           jobs.Limit
 	LoadTimes            series.Summary
 	LoadsFailed          atomic.Int64
+	Stuck                *StuckTopics
 
 	deleted  [1024]atomic.Int64 // topics deleted here, see deletions
 	Openings jobs.Pacer
@@ -254,6 +255,7 @@ func (ts *Registry) withPolicyKey(key string) []*Loaded {
 
 // load creates the topic if need be and opens it, when the pacer starts its job. Its timeouts start here.
 func (ts *Registry) load(lt *Loaded, finished func(error)) {
+	ts.Stuck.watch(lt, stepPolicies)
 	ts.mu.Lock()
 	mustClose := lt.entry.mustClose
 	ts.mu.Unlock()
@@ -296,11 +298,13 @@ func (ts *Registry) load(lt *Loaded, finished func(error)) {
 		env.Options = lt.options(lt.Policies())
 		env.LedgerOptions.RetentionTime, env.LedgerOptions.RetentionBytes = lt.policies.retention()
 		env.Replicators = ts.otherClusters(lt.Name, lt.Policies())
+		ts.Stuck.watch(lt, stepRecovery)
 		topic.Open(env, lt.Name, opened)
 	})
 }
 
 func (ts *Registry) finishOpen(lt *Loaded, t *topic.Topic, err error) {
+	ts.Stuck.finished(lt)
 	lt.Topic = t
 	ts.mu.Lock()
 	waiting := lt.entry.takeWaiting()
@@ -385,6 +389,7 @@ func (ts *Registry) unload(lt *Loaded, done func(error)) {
 // queueClose has the pacer close a topic in state topicClosing. Until then the topic serves the clients that it has.
 func (ts *Registry) queueClose(lt *Loaded) {
 	ts.closings.Add(&jobs.Job{Start: func(finished func(error)) {
+		ts.Stuck.watch(lt, stepClosing)
 		lt.Limit.Close()
 		lt.Exec.PostFunc(func() {
 			lt.Topic.Close(func(err error) {
@@ -398,6 +403,7 @@ func (ts *Registry) queueClose(lt *Loaded) {
 
 // finishClose takes a closed topic out of the map, and tells those who wait for that.
 func (ts *Registry) finishClose(lt *Loaded, err error) {
+	ts.Stuck.finished(lt)
 	ts.mu.Lock()
 	ts.forgetLocked(lt)
 	closed := lt.entry.takeOnClosed()

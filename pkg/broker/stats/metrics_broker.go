@@ -84,6 +84,8 @@ func loadColumns() []series.Column[snapshot] {
 			func(r *snapshot) int { return r.Topics.Openings.Occupancy().Running }),
 		series.UpDown("pulsar.broker.topic.load.concurrent.limit", "{operation}", "Most topics opened at a time; 0: no limit.",
 			func(r *snapshot) int { return r.Topics.Openings.Occupancy().Limit }),
+		series.UpDown("geminga.broker.stuck_topics", "{topic}", "Topics that have not finished opening or closing for two minutes.",
+			func(r *snapshot) int { return r.Topics.Stuck.Count() }),
 		series.Counter("pulsar.broker.metadata.store.outgoing.size", "{By}", "Bytes of values sent to the metadata.",
 			func(r *snapshot) int64 { return r.Calls.metadataBytes.Load() }).With("pulsar.metadata.store.name", metadataStoreName),
 		series.UpDown("geminga.broker.executor.queue.size", "{task}", "Tasks that wait for the topic or subscription executors.",

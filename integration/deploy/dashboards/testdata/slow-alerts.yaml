@@ -113,6 +113,22 @@ tests:
               summary: Backups lack 3 ledgers or manifests
               description: geminga stores list names those backups. The alert ends when they are deleted or have expired.
 
+  - name: a topic is stuck for ten minutes
+    interval: 1m
+    input_series:
+      - series: geminga_broker_stuck_topics{instance="a"}
+        values: 0x4 1x10 0x10
+    alert_rule_test:
+      - {alertname: GemingaTopicStuck, eval_time: 4m}
+      - alertname: GemingaTopicStuck
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: 1 topic(s) on the broker at a do not finish opening or closing
+              description: Their clients wait. Save the broker's log, which names the topics and has the goroutine stacks. Then restart it.
+      - {alertname: GemingaTopicStuck, eval_time: 20m}
+
   - name: the collection fails for four hours
     interval: 1m
     input_series:
