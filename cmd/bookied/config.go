@@ -43,6 +43,10 @@ type config struct {
 	shutdown               time.Duration
 	log                    daemon.LogOptions
 
+	memory     daemon.Memory
+	volume     int64    // its size; 0: unknown
+	fromVolume []string // the settings that were derived from that
+
 	values  map[string]string // of all settings, with secrets masked
 	unknown int               // names that are no settings
 }
@@ -72,7 +76,8 @@ func (c *config) register() *settings.Set {
 		"it, which costs more CPU and keeps what was written lately in memory for readers. Without journalSyncData always false",
 		settings.Inverted(&c.buffered))
 	s.String(&c.journalDir, "journalDirectory", "", "directory of the journal; empty: <data>/journal")
-	s.Int(&c.segmentMB, "journalMaxSizeMB", 128, settings.Range{Min: 1, Max: 2048}, "size of a journal segment in MiB").In("MiB")
+	s.Int(&c.segmentMB, "journalMaxSizeMB", 128, settings.Range{Min: 1, Max: 2048},
+		"size of a journal segment in MiB; by default less on a volume below 3 GiB").In("MiB").Derived()
 	c.processors.Register(s)
 	s.DurationOrNone(&c.groupWait, "journalMaxGroupWaitMSec", 0, time.Millisecond,
 		"milliseconds that a write waits for others to share its sync; 0: for those only that came during the one before")
@@ -121,6 +126,9 @@ func parseConfig(name string, args []string) (c *config, set *settings.Set, data
 	report, err = set.Load(settings.Sources{File: *file, Environ: os.Environ(), Sets: sets, Strict: *strict})
 	if err == nil {
 		err = c.check()
+	}
+	if o := c.bookieOptions(data); err == nil && data != "" {
+		c.fitVolume(set, o.VolumeSize())
 	}
 	c.values, c.unknown = set.Values(), len(report.Unknown)
 	return c, set, data, report, err
@@ -178,6 +186,7 @@ func (c *config) bookieOptions(data string) bookie.Options {
 	}
 	c.placement.apply(&o)
 	c.space.apply(&o)
+	o.FitMemory(c.memory.Heap)
 	return o
 }
 

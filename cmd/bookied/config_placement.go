@@ -32,7 +32,8 @@ func (c *placementConfig) register(s *settings.Set) {
 	s.DurationOrNone(&c.spreadAfter, "ledgerGroupSpreadDelaySeconds", 300, time.Second,
 		"seconds that all bookies must have answered before replicas move from those with many to those with few; 0: they do not move")
 	s.Int(&c.minFreeMB, "minFreeSpaceMB", 256, settings.Range{Min: 1, Max: 1 << 30},
-		"free space in MiB below which no entries are taken; reads and deletes go on").In("MiB")
+		"free space in MiB below which no entries are taken; reads and deletes go on. By default less on a volume below 3 GiB").
+		In("MiB").Derived()
 	s.Int(&c.minFreeLwmMB, "minFreeSpaceLwmMB", 0, settings.Range{Min: 0, Max: 1 << 30},
 		"free space in MiB from which on entries are taken again, as BookKeeper's diskUsageLwmThreshold; 0: half more than "+
 			"minFreeSpaceMB, and never less than that").In("MiB")

@@ -17,9 +17,11 @@ type spaceConfig struct {
 func (c *spaceConfig) register(s *settings.Set) {
 	sizes, rates := settings.Range{Min: 1, Max: 1 << 20}, settings.Range{Min: 1, Max: 1 << 40}
 	s.Int(&c.snapshotMB, "ledgerGroupSnapshotLogSizeMB", 64, sizes,
-		"MiB by which a group's log grows between two snapshots, at least; what a restart replays").In("MiB")
+		"MiB by which a group's log grows between two snapshots, at least; what a restart replays. By default less on a small volume").
+		In("MiB").Derived()
 	s.Int(&c.trailingMB, "ledgerGroupTrailingLogSizeMB", 64, sizes,
-		"MiB of a group's log that stay behind a snapshot, for replicas that lag a little").In("MiB")
+		"MiB of a group's log that stay behind a snapshot, for replicas that lag a little. By default less on a small volume").
+		In("MiB").Derived()
 	s.Int(&c.backfill, "backfillBytesPerSecond", 512<<20, rates,
 		"how fast a replica fetches the entries that it lacks from others, for each group, in bytes a second").In("bytes per second")
 	s.Duration(&c.wait, "gcWaitTime", 60000, time.Millisecond,

@@ -57,6 +57,9 @@ func runCommand(ctx context.Context, args []string) error {
 	}
 	s := &server{conf: conf, log: tele.Logger(), tele: tele}
 	report.Log(s.log, "bookied")
+	if err := conf.fit(s.log, data); err != nil {
+		return daemon.Finish(s.tele, "bookied", err, s.close)
+	}
 	if err := s.openTLS(); err != nil {
 		return daemon.Finish(s.tele, "bookied", err, s.close)
 	}

@@ -109,6 +109,7 @@ func newServer(conf *brokerconf.Config, report settings.Report) (*server, error)
 		return nil, err
 	}
 	report.Log(tele.Logger(), "brokerd")
+	conf.ApplyMemory(tele.Logger())
 	return &server{conf: conf, log: tele.Logger(), tele: tele, failed: make(chan error), unknownSettings: len(report.Unknown)}, nil
 }
 

@@ -18,7 +18,7 @@ import (
 // standaloneCommand runs bookies and a broker in one process. The data directories are prepared at the first start;
 // afterwards their number is fixed.
 func standaloneCommand(ctx context.Context, args []string) error {
-	conf, _, data, report, err := brokerconf.Parse("brokerd standalone", args)
+	conf, _, data, report, err := brokerconf.Parse(brokerconf.Standalone, args)
 	if err != nil {
 		return err
 	}
@@ -36,17 +36,21 @@ func standaloneCommand(ctx context.Context, args []string) error {
 }
 
 func (s *server) openStandalone(ctx context.Context, data string) error {
+	_, err := os.Stat(filepath.Join(data, "bookie-1"))
+	o, err := s.conf.EmbeddedOptions(s.log, data, errors.Is(err, os.ErrNotExist))
+	if err != nil {
+		return err
+	}
 	members, err := initBookies(data, s.conf)
 	if err != nil {
 		return err
 	}
 	listeners := s.privateListeners(members)
+	o.Dial, o.Logger, o.MeterProvider, o.Tracer = s.dialBookie, s.log, s.tele.MeterProvider(), s.tele.Tracer()
 	for _, m := range members {
-		b, err := bookie.Open(ctx, bookie.Options{
-			DataDir: filepath.Join(data, m.ID), ListenAddress: m.Address, Listener: listeners[m.Address], Dial: s.dialBookie,
-			ReplicationFactor: len(members), Journal: s.conf.JournalOf(m.ID), Logger: s.log, MeterProvider: s.tele.MeterProvider(),
-			Tracer: s.tele.Tracer(), Standalone: true,
-		})
+		o.DataDir, o.Journal.Dir = filepath.Join(data, m.ID), s.conf.JournalOf(m.ID).Dir
+		o.ListenAddress, o.Listener = m.Address, listeners[m.Address]
+		b, err := bookie.Open(ctx, o)
 		if errors.Is(err, syscall.EADDRINUSE) {
 			err = fmt.Errorf("bookiePort: %w", err)
 		}

@@ -115,13 +115,19 @@ func TestTermLosesNothing(t *testing.T) {
 
 // TestFullDiskAtStart needs the right to mount a file system.
 func TestFullDiskAtStart(t *testing.T) {
-	small := testkit.SmallDisk(t, "1m")
-	p, _, err := harness.NewStandalone(harness.Options{Bin: *testkit.BinDir, Dir: small})
-	if err != nil {
-		t.Fatal(err)
+	for size, words := range map[string][]string{
+		"64m":  {"the volume is too small", "needs"},
+		"256m": {"no space left on device", "free space"},
+	} {
+		small := testkit.SmallDisk(t, size)
+		p, _, err := harness.NewStandalone(harness.Options{Bin: *testkit.BinDir, Dir: small})
+		if err != nil {
+			t.Fatal(err)
+		}
+		testkit.FillDisk(t, filepath.Join(small, testkit.Filler))
+		p.Log = filepath.Join(testkit.WorkDir(t), "log")
+		testkit.WantLine(t, testkit.Exits(t, p), words...)
 	}
-	p.Log = filepath.Join(testkit.WorkDir(t), "log")
-	testkit.WantLine(t, testkit.Exits(t, p), "no space left on device", "free space")
 }
 
 // TestDiskFilledByOthers fills the disk of the bookies to the last byte while messages flow, twice, and kills everything in

@@ -14,11 +14,13 @@ func (c *Config) registerAdmission(s *settings.Set) {
 	a := &c.Options.Admission
 	size := settings.Range{Min: 1, Max: unlimited}
 	s.Func("maxDirectMemoryMB", "512",
-		"MiB that the buffers of connections may take; the thresholds of AUTO below, and the default above it, are parts of it",
-		megabytes(&a.MaxDirectMemory)).In("MiB")
+		"MiB that the buffers of connections may take; the thresholds of AUTO below, and the default above it, are parts of it. "+
+			"By default at most 40 % of Go's memory limit",
+		megabytes(&a.MaxDirectMemory)).In("MiB").Derived()
 	s.Func("maxMessagePublishBufferSizeInMB", "",
 		"MiB of payloads in flight, shared out evenly to the I/O loops, and of request frames in memory; "+
-			"0 or less: no limit; empty: half of maxDirectMemoryMB, at least 64; the loops keep the shares of the start",
+			"0 or less: no limit; empty: half of maxDirectMemoryMB, at least 64 if the memory limit allows; "+
+			"the loops keep the shares of the start",
 		megabytes(&a.MaxPublishBuffer)).In("MiB").Dynamic()
 	s.Func("inProgressRequestFrameMemoryLimitEnabled", "AUTO",
 		"limit of the receive buffers that request frames keep: DISABLED, TRACKING (measured only), AUTO (or false: when memory runs "+
@@ -43,7 +45,7 @@ func (c *Config) registerAdmission(s *settings.Set) {
 		"bytes of unsent output at which it is writable again").In("bytes")
 	s.Func("maxOutboundBufferSizeInMB", "",
 		"MiB that all clients together may leave unread before each gets more only when it has read all; 0 or less: no limit; "+
-			"empty: a quarter of maxDirectMemoryMB, at least 32", megabytes(&a.MaxOutbound)).In("MiB")
+			"empty: a quarter of maxDirectMemoryMB, at least 32 if the memory limit allows", megabytes(&a.MaxOutbound)).In("MiB")
 	s.Bool(&a.PauseIfUnwritable, "pulsarChannelPauseReceivingRequestsIfUnwritable", false,
 		"leave requests of a connection alone while it is not writable; otherwise from 1 MiB of unsent output on")
 	s.DurationOrNone(&a.Cooldown, "pulsarChannelPauseReceivingCooldownMs", 5000, time.Millisecond,

@@ -67,6 +67,7 @@ type Config struct {
 	backlog                        backlogSettings
 	stores                         storeSettings
 	pulsar                         pulsar.Options
+	memory                         daemon.Memory
 	loaded                         *settings.Set // that all of this comes from
 }
 
@@ -149,7 +150,7 @@ func (c *Config) registerNetwork(s *settings.Set) {
 	s.String(&c.journalDir, "journalDirectory", "",
 		"standalone: directory of the journals, one below it for each bookie; empty: with the other data")
 	s.Int(&c.journalMB, "journalMaxSizeMB", 128, settings.Range{Min: 1, Max: 2048},
-		"standalone: size of a journal segment").In("MiB")
+		"standalone: size of a journal segment; by default less on a volume below 3 GiB").In("MiB").Derived()
 	s.Duration(&c.journalTimeout, "journalWriteTimeoutSeconds", 4, time.Second,
 		"standalone: seconds after which a hung write or sync is logged; publishing pauses until the disk answers")
 }
@@ -197,6 +198,9 @@ func (c *Config) registerBroker(s *settings.Set) {
 		"unacknowledged messages that block a shared subscription; 0: no limit").In("messages").Dynamic()
 }
 
+// Standalone is the name of the command whose bookies share the broker's memory.
+const Standalone = "brokerd standalone"
+
 // Parse reads the flags that the commands share.
 func Parse(name string, args []string) (c *Config, set *settings.Set, data string, report settings.Report, err error) {
 	fs := flag.NewFlagSet(name, flag.ContinueOnError)
@@ -216,6 +220,7 @@ func Parse(name string, args []string) (c *Config, set *settings.Set, data strin
 	c.loaded = set
 	report, err = set.Load(settings.Sources{File: *file, Environ: os.Environ(), Sets: sets, Strict: *strict})
 	if err == nil {
+		c.fitMemory(daemon.FindMemory(), name == Standalone)
 		err = c.check()
 	}
 	return c, set, data, report, err

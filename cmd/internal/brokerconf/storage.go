@@ -36,7 +36,7 @@ func (c *Config) registerStorage(s *settings.Set) {
 	s.Func("acknowledgmentAtBatchIndexLevelEnabled", "true", "acknowledge single messages of a batch; false: only whole batches",
 		settings.Inverted(&c.Options.Topic.Subscriptions.WholeBatchesOnly))
 	s.Int(&c.cacheMB, "managedLedgerCacheSizeMB", 256, settings.Range{Min: 1, Max: 1 << 20},
-		"MiB of the entry cache of the broker").In("MiB")
+		"MiB of the entry cache of the broker; by default at most 24 % of Go's memory limit").In("MiB").Derived()
 	s.Int(&c.backlogCacheMB, "backlogCacheSizeMB", 65536, settings.Range{Min: 0, Max: 1 << 20},
 		"most MiB of the backlog cache, which uses up to half of the free memory and gives it up when others need it; 0: none").In("MiB")
 	s.Bool(&c.cacheCopy, "managedLedgerCacheCopyEntries", false,

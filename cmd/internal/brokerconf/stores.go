@@ -46,7 +46,7 @@ func (c *Config) registerStores(s *settings.Set) {
 		"further stores, as name=s3://bucket/prefix?endpoint=URL&region=R&profile=P or name=file:///directory, "+
 			"with commas between them; the same on all brokers. An address also takes sse, kmsKeyId, storageClass and addressing", st.parseNamed).URLs()
 	s.Int(&st.cacheMB, "objectStoreCacheSizeMB", 256, settings.Range{Min: 16, Max: 1 << 20},
-		"memory for what is read from stores").In("MiB")
+		"memory for what is read from stores; by default at most 12 % of Go's memory limit").In("MiB").Derived()
 	s.Int(&o.Uploads, "managedLedgerOffloadMaxThreads", 2, settings.Range{Min: 1, Max: 1024},
 		"ledgers that a broker offloads at a time; each takes up to 64 MiB of memory").In("uploads")
 	s.Func("managedLedgerOffloadAutoTriggerSizeThresholdBytes", "-1", "a topic's ledgers beyond this size are offloaded; -1: never",

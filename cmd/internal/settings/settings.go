@@ -43,6 +43,8 @@ type Setting struct {
 	secret    bool
 	urls      bool
 	keepEmpty bool
+	derived   bool
+	lowered   bool // by Set.Lower
 	value     string
 	source    string   // fromDefault, or where the value came from
 	prefix    *Setting // whose value stands before Name; nil: none
@@ -261,7 +263,7 @@ func (s *Set) Print(to io.Writer) error {
 			facts += ", now from: " + st.source
 		}
 		hide := ""
-		if st.hides(st.value) {
+		if st.hides(st.value) || st.derived && !s.Given(name) {
 			hide = "# "
 		}
 		fmt.Fprintf(w, "# %s\n# %s\n%s%s=%s\n", st.Doc, facts, hide, st.givenAs(), st.shown())

@@ -1,9 +1,11 @@
 package sparemem
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -19,23 +21,51 @@ type Memory struct {
 // Look returns the present figures.
 func Look() Memory { return lookIn(os.DirFS("/")) }
 
-func lookIn(root fs.FS) Memory {
-	read := func(name string) string {
-		text, _ := fs.ReadFile(root, name)
-		return string(text)
+// Limit returns the lowest memory limit of the process's control groups, or 0 if none is below the memory of the machine.
+func Limit() int64 { return limitIn(os.DirFS("/")) }
+
+func limitIn(root fs.FS) int64 {
+	total := field(read(root, "proc/meminfo"), "MemTotal:") << 10
+	if limit := withinGroups(root, Memory{Available: total}).Available; limit < total {
+		return limit
 	}
-	number := func(text string) (int64, error) { return strconv.ParseInt(strings.TrimSpace(text), 10, 64) }
-	_, after, _ := strings.Cut(read("proc/meminfo"), "MemAvailable:")
-	text, _, _ := strings.Cut(after, "kB")
-	kilobytes, _ := number(text)
-	m := Memory{Available: kilobytes << 10, Free: kilobytes << 10}
-	for line := range strings.Lines(read("proc/self/cgroup")) {
+	return 0
+}
+
+func lookIn(root fs.FS) Memory {
+	available := field(read(root, "proc/meminfo"), "MemAvailable:") << 10
+	return withinGroups(root, Memory{Available: available, Free: available})
+}
+
+func read(root fs.FS, name string) string {
+	text, _ := fs.ReadFile(root, name)
+	return string(text)
+}
+
+func number(text string) (int64, error) { return strconv.ParseInt(strings.TrimSpace(text), 10, 64) }
+
+// field returns the number that follows a name, or 0.
+func field(text, name string) int64 {
+	_, after, _ := strings.Cut(text, name)
+	line, _, _ := strings.Cut(after, "\n")
+	n, _ := number(strings.TrimSuffix(line, "kB"))
+	return n
+}
+
+// withinGroups lowers m to what the process's control groups allow.
+func withinGroups(root fs.FS, m Memory) Memory {
+	for line := range strings.Lines(read(root, "proc/self/cgroup")) {
 		for _, files := range limitsOf(strings.TrimSpace(line)) {
-			limit, err := number(read(files.limit))
+			limit, err := number(read(root, files.limit))
 			if err != nil {
 				continue
 			}
-			usage, err := number(read(files.usage))
+			// In version 1, a container also learns the limits of the groups above it, which it cannot see.
+			if dir, v1 := strings.CutSuffix(files.limit, "memory.limit_in_bytes"); v1 {
+				above := field(read(root, dir+"memory.stat"), "hierarchical_memory_limit")
+				limit = min(limit, cmp.Or(above, limit))
+			}
+			usage, err := number(read(root, files.usage))
 			if err != nil {
 				usage = limit
 			}
@@ -55,9 +85,9 @@ func limitsOf(line string) (all []limitFiles) {
 		return nil
 	}
 	top, names := "sys/fs/cgroup", []limitFiles{{"memory.max", "memory.current"}, {"memory.high", "memory.current"}}
-	switch fields[1] {
-	case "":
-	case "memory":
+	switch {
+	case fields[1] == "":
+	case slices.Contains(strings.Split(fields[1], ","), "memory"):
 		top, names = "sys/fs/cgroup/memory", []limitFiles{{"memory.limit_in_bytes", "memory.usage_in_bytes"}}
 	default:
 		return nil

@@ -26,12 +26,18 @@ func TestMemoryIsTheLeastOfMachineAndControlGroups(t *testing.T) {
 			"5:cpu:/x\n4:memory:/docker/x\n", files{"memory/memory.limit_in_bytes": "3000", "memory/memory.usage_in_bytes": "1000"},
 			Memory{3000, 2000},
 		},
+		"version 1 below a group that it cannot see": {
+			"4:cpu,memory:/pods/x\n", files{
+				"memory/memory.limit_in_bytes": "9223372036854771712", "memory/memory.usage_in_bytes": "1000",
+				"memory/memory.stat": "rss 5\nhierarchical_memory_limit 3000\nhierarchical_memsw_limit 9000\n",
+			}, Memory{3000, 2000},
+		},
 		"version 1 without a limit": {
 			"4:memory:/\n", files{"memory/memory.limit_in_bytes": "9223372036854771712", "memory/memory.usage_in_bytes": "1"}, machine,
 		},
 	} {
 		root := fstest.MapFS{
-			"proc/meminfo":     {Data: []byte("MemFree:  5 kB\nMemAvailable:    8388608 kB\nBuffers: 7 kB\n")},
+			"proc/meminfo":     {Data: []byte("MemTotal: 9388608 kB\nMemFree:  5 kB\nMemAvailable:    8388608 kB\nBuffers: 7 kB\n")},
 			"proc/self/cgroup": {Data: []byte(c.groups)},
 		}
 		for file, text := range c.files {
@@ -39,6 +45,13 @@ func TestMemoryIsTheLeastOfMachineAndControlGroups(t *testing.T) {
 		}
 		if got := lookIn(root); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+		limit := c.want.Available
+		if c.want == machine {
+			limit = 0
+		}
+		if got := limitIn(root); got != limit {
+			t.Errorf("%s: the limit is %d", name, got)
 		}
 	}
 	if got := lookIn(fstest.MapFS{}); got != (Memory{}) {

@@ -24,6 +24,8 @@ for file; do
   while IFS= read -r line || [[ -n $line ]]; do
     name=
     [[ ! $line =~ ^[[:space:]]*([^#=[:space:]]+)[[:space:]]*= ]] || name=${BASH_REMATCH[1]}
+    # The line of a setting whose default is derived from the container's limits is a comment.
+    [[ ! $line =~ ^#\ ([a-z][A-Za-z]+MB)=[0-9]+$ ]] || name=${BASH_REMATCH[1]}
     if [[ -n $name && -n ${given[$prefix$name]+set}${given[$name]+set} ]]; then
       write "$name" "${given[$prefix$name]-${given[$name]}}"
     else

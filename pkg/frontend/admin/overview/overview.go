@@ -113,6 +113,7 @@ func (o *Overview) Describe(ctx context.Context, v inventory.Viewer, fresh bool)
 		if o.from.Storage != nil {
 			s := o.from.Storage()
 			c.Bookies, c.Groups = s.bookies(), s.groups()
+			c.Warnings = append(c.Warnings, s.roomWarnings()...)
 		}
 	}
 	c.Time = time.Now().UnixMilli()

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"fmt"
 	"slices"
 
 	"geminga/pkg/storage/bookieclient"
@@ -57,4 +58,19 @@ func (s *Storage) groups() (groups []Group) {
 		groups = append(groups, Group{g, i == 0})
 	}
 	return groups
+}
+
+// A bookie has little room if it has less than this part of what it can store in all, or less than these bytes.
+const lowRoomPercent, lowRoomBytes = 20, 64 << 20
+
+// roomWarnings names the bookies that still take entries, but will soon be full.
+func (s *Storage) roomWarnings() (all []string) {
+	for _, b := range s.Bookies {
+		low := b.RoomBytes < max((b.RoomBytes+b.StoredBytes)/100*lowRoomPercent, lowRoomBytes)
+		if low && b.State == bookieclient.Writable && !b.Leaving {
+			all = append(all, fmt.Sprintf("bookie %s has only %d MiB of room left, and then becomes read-only: add space or bookies, "+
+				"shorten retention, or clear the largest backlogs", b.ID, b.RoomBytes>>20))
+		}
+	}
+	return all
 }

@@ -44,14 +44,20 @@ func OpenReserve(o *settings.Options, log *slog.Logger) *Reserve {
 	return r
 }
 
-// exists reports whether a reserve of the full size exists. It removes one that is too small or disabled.
+// exists reports whether a reserve of the full size exists. It shortens one that is too large, and removes one that is
+// too small or disabled.
 func (r *Reserve) exists() bool {
 	f, err := r.fs.Open(r.path())
 	if err != nil {
 		return false
 	}
 	size, err := f.Size()
-	_ = f.Close() // nothing was written
+	if err == nil && r.Size > 0 && size > r.Size {
+		if err := f.Truncate(r.Size); err != nil {
+			r.log.Warn("cannot shorten the reserve file", "file", r.path(), "error", err)
+		}
+	}
+	_ = f.Close() // it has no content
 	if err != nil || r.Size > 0 && size >= r.Size {
 		return true
 	}

@@ -21,7 +21,7 @@ func TestReserveIsWhole(t *testing.T) {
 	if err = errors.Join(err, f.Close()); err != nil {
 		t.Fatal(err)
 	}
-	for _, size := range []int64{16 << 10, 32 << 10, -1} {
+	for _, size := range []int64{16 << 10, 32 << 10, 8 << 10, -1} {
 		r := OpenReserve(&settings.Options{
 			FS: disk, DataDir: "/m", Reserve: size, MinFreeSpace: 10 << 10,
 		}, slog.New(slog.DiscardHandler))

@@ -166,19 +166,22 @@ func (f *FSM) Ledgers() int {
 
 // sizeSample spares each request for the status a walk over all ledgers.
 type sizeSample struct {
+	keep  time.Duration
 	at    time.Time
 	bytes uint64
 }
 
-// EntryBytes returns the size of the entries of all ledgers, as of at most a minute ago.
+// EntryBytes returns the size of the entries of all ledgers. Adding them up holds the lock, so the sum is kept for longer the
+// more ledgers there are: for a second with 10,000, and at most for a minute.
 func (f *FSM) EntryBytes() uint64 {
-	if s := f.size.Load(); s != nil && time.Since(s.at) < time.Minute {
+	if s := f.size.Load(); s != nil && time.Since(s.at) < min(s.keep, time.Minute) {
 		return s.bytes
 	}
 	s := &sizeSample{at: time.Now()}
 	f.mu.RLock()
 	for _, state := range f.machine.Ledgers() {
 		s.bytes += uint64(state.Bytes)
+		s.keep += 100 * time.Microsecond
 	}
 	f.mu.RUnlock()
 	f.size.Store(s)

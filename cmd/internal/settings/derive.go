@@ -1,0 +1,39 @@
+package settings
+
+import "strconv"
+
+// Derived says that the daemon may lower the default with Set.Lower. Unless the setting was given, Print writes its line as a
+// comment, so that a printed file does not fix the value.
+func (st *Setting) Derived() *Setting {
+	st.derived = true
+	return st
+}
+
+// Given reports whether a file, the environment or a flag has set a value.
+func (s *Set) Given(name string) bool {
+	st := s.byName[name]
+	return st.source != fromDefault && !st.lowered
+}
+
+// Lower replaces the default of a loaded setting with n, if n is smaller or the default is empty. A value that was given stays.
+// reason is shown as the source. n must be within the setting's range.
+func (s *Set) Lower(name string, n int, reason string) {
+	st := s.byName[name]
+	if def, err := strconv.Atoi(st.Default); s.Given(name) || err == nil && def <= n {
+		return
+	}
+	st.value, st.source, st.lowered = strconv.Itoa(n), reason, true
+	if err := st.parse(st.value); err != nil {
+		panic("settings: " + name + ": " + err.Error())
+	}
+}
+
+// Lowered returns name=value for each setting that Lower has changed for a reason.
+func (s *Set) Lowered(reason string) (all []string) {
+	for _, name := range s.order {
+		if st := s.byName[name]; st.lowered && st.source == reason {
+			all = append(all, name+"="+st.value)
+		}
+	}
+	return all
+}
