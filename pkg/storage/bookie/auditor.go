@@ -113,6 +113,9 @@ func (a *auditor) placeMembers(
 	if !ok {
 		m, ok = planner.GrowMembers(known)
 	}
+	if !ok {
+		m, ok = a.census.SpreadMembers(planner, known, a.Opts.SpreadAfter)
+	}
 	if !ok || a.Reserve.Exhausted() {
 		return nil
 	}

@@ -3,6 +3,7 @@ package bookie
 import (
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -69,6 +70,36 @@ func TestSpreadToATooSmallDisk(t *testing.T) {
 				t.Fatalf("group 1 moves: %+v", info)
 			}
 			return s.placed() == "" && len(s.nodes["d"].groups.All()) >= 2 && time.Since(simEpoch) > 70*time.Second
+		})
+	})
+}
+
+// Groups that were placed in two racks, the metadata group among them, spread to a third rack when that gets a bookie.
+func TestGroupsSpreadOverRacks(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(1, 1))
+		s := prepareSim(t, rng, 4, 3)
+		racks := map[string]string{"a": "east", "b": "east", "c": "west", "d": "north"}
+		s.configure(func(o *Options) { o.SpreadAfter, o.Rack = 2*time.Second, racks[filepath.Base(o.MetadataDir)] })
+		crowded := func() (text string) {
+			var groups [][]string
+			for _, n := range s.nodes["c"].raftNodes() {
+				groups = append(groups, n.Servers())
+				if ids := n.Servers(); len(ids) != 3 || slices.Contains(ids, "a") && slices.Contains(ids, "b") {
+					text += fmt.Sprintf("group %d is on %v; ", n.ID, ids)
+				}
+			}
+			if len(groups) != 5 {
+				text += fmt.Sprint("c has ", groups)
+			}
+			return text
+		}
+		s.begin("b")
+		s.begin("c")
+		s.grows(rng, func() {
+			time.Sleep(5 * time.Second)
+			s.begin("d")
+			s.soon("no group has two replicas in a rack", crowded, func() bool { return crowded() == "" })
 		})
 	})
 }

@@ -13,9 +13,9 @@ type spreading struct {
 	wereFull []string // they would fill up again if they got the same replica once more
 }
 
-// Spread evens out replicas and preferred leaders, one group at a time, once all bookies have been healthy for a while. A new
-// bookie gets groups of its own at once, but their other replicas are on the old bookies, so that alone relieves none.
-// It is called once in each round.
+// Spread spreads each group over the racks, and then evens out replicas and preferred leaders, one group at a time, once all
+// bookies have been healthy for a while. A new bookie gets groups of its own at once, but their other replicas are on the old
+// bookies, so that alone relieves none. It is called once in each round.
 func (c *Census) Spread(b *Planner, after time.Duration) (Move, bool) {
 	s := &c.spreading
 	s.stable += c.elapsed
@@ -33,10 +33,46 @@ func (c *Census) Spread(b *Planner, after time.Duration) (Move, bool) {
 	}) {
 		return Move{}, false
 	}
+	for _, g := range slices.Backward(b.groups) {
+		if m, ok := b.leaveCrowdedRack(&g, c.hasRoom); ok {
+			return m, true
+		}
+	}
 	if m, ok := b.spreadReplica(c.hasRoom); ok {
 		return m, true
 	}
 	return b.spreadLead()
+}
+
+// SpreadMembers spreads the metadata group over the racks, once all bookies have been healthy for a while.
+func (c *Census) SpreadMembers(b *Planner, g *metadata.GroupInfo, after time.Duration) (Move, bool) {
+	if after <= 0 || c.spreading.stable < after || g.Changing() {
+		return Move{}, false
+	}
+	return b.leaveCrowdedRack(g, func(string, *metadata.GroupInfo) bool { return true })
+}
+
+// leaveCrowdedRack moves a follower to a rack that holds fewer of the group's replicas. A group is crowded if it was placed before
+// its bookies had racks, or while a rack was down. Nothing moves to a bookie without a rack, or in a group that has such a bookie,
+// because that bookie may be in any rack.
+func (b *Planner) leaveCrowdedRack(g *metadata.GroupInfo, hasRoom func(string, *metadata.GroupInfo) bool) (best Move, ok bool) {
+	if len(g.Replicas) < 2 || !b.allEligible(g.Replicas) || b.find(g.Replicas, func(h *Host) bool { return h.Rack == "" }) != "" {
+		return Move{}, false
+	}
+	var highest []int
+	for _, out := range g.Replicas[1:] {
+		stay := without(g.Replicas, out)
+		for _, in := range b.hosts {
+			gain := b.countInRack(b.host(out).Rack, stay) - b.countInRack(in.Rack, stay)
+			if gain <= 0 || in.Rack == "" || !in.eligible() || slices.Contains(stay, in.ID) || !hasRoom(in.ID, g) {
+				continue
+			}
+			if rank := []int{gain, b.load[out] - b.load[in.ID]}; slices.Compare(rank, highest) > 0 {
+				best, ok, highest = Move{Info: g.Replaced(out, in.ID), Out: out, In: in.ID}, true, rank
+			}
+		}
+	}
+	return best, ok
 }
 
 // hasRoom reports whether a group fits on a bookie twice, since it grows meanwhile. A bookie that reports no room may be of
