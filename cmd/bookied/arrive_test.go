@@ -18,6 +18,7 @@ func TestSettingsArrive(t *testing.T) {
 		"tlsTrustStore", "tlsCertFilesRefreshDurationSeconds", "tlsClientAuthentication", "tlsProviderFactoryClass",
 		"adaptiveProcessorsEnabled",
 		"shutdownQuorumWaitSeconds", "lostDirectoryReplacementEnabled", "firstStartWitnesses", "kubernetesPodName",
+		"kubernetesNodeName", "kubernetesRackLabel",
 	}
 	t.Setenv("GEMINGA_advertisedAddress", "127.0.0.8")
 	t.Setenv("GEMINGA_shutdownQuorumWaitSeconds", "60")

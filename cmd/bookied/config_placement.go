@@ -3,6 +3,7 @@ package main
 import (
 	"time"
 
+	"geminga/cmd/internal/daemon"
 	"geminga/cmd/internal/settings"
 	"geminga/pkg/storage/bookie"
 )
@@ -10,6 +11,7 @@ import (
 // placementConfig holds the settings for where replicas go, and when they move.
 type placementConfig struct {
 	rack         string
+	nodeRack     daemon.NodeRack
 	autoRecovery bool
 	recovery     time.Duration
 	leadAfter    time.Duration
@@ -22,6 +24,7 @@ type placementConfig struct {
 func (c *placementConfig) register(s *settings.Set) {
 	s.String(&c.rack, "rack", "", "what fails together with this bookie (a rack, a zone); the replicas of a group are spread over "+
 		"racks. Empty: a rack of its own")
+	c.nodeRack.Register(s)
 	s.Bool(&c.autoRecovery, "autoRecoveryDaemonEnabled", true,
 		"replace the replicas of bookies that are lost; the bookie that leads the metadata decides by its own setting")
 	s.DurationOrNone(&c.recovery, "lostBookieRecoveryDelay", 300, time.Second,
@@ -30,7 +33,8 @@ func (c *placementConfig) register(s *settings.Set) {
 	s.DurationOrNone(&c.leadAfter, "ledgerGroupPreferredLeaderDelaySeconds", 10, time.Second,
 		"seconds that the preferred replica of a group must have been well before it gets the lead back; 0: it is not given back")
 	s.DurationOrNone(&c.spreadAfter, "ledgerGroupSpreadDelaySeconds", 300, time.Second,
-		"seconds that all bookies must have answered before replicas move from those with many to those with few; 0: they do not move")
+		"seconds that all bookies must have answered before replicas move from those with many to those with few, or out of a "+
+			"rack that holds too many of a group; 0: they do not move")
 	s.Int(&c.minFreeMB, "minFreeSpaceMB", 256, settings.Range{Min: 1, Max: 1 << 30},
 		"free space in MiB below which no entries are taken; reads and deletes go on. By default less on a volume below 3 GiB").
 		In("MiB").Derived()

@@ -36,7 +36,7 @@ type server struct {
 
 // runCommand serves until a signal comes or the bookie fails.
 func runCommand(ctx context.Context, args []string) error {
-	conf, _, data, report, err := parseConfig("bookied run", args)
+	conf, set, data, report, err := parseConfig("bookied run", args)
 	if err != nil {
 		return err
 	}
@@ -76,6 +76,8 @@ func runCommand(ctx context.Context, args []string) error {
 		}
 		return runCommand(ctx, args) // the telemetry carries the id
 	}
+	conf.placement.nodeRack.Fill(ctx, daemon.OwnKubernetes(), set, s.log)
+	conf.values = set.Values()
 	if err := s.open(ctx, data); err != nil {
 		return daemon.Finish(s.tele, "bookied", err, s.close)
 	}

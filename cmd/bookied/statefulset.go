@@ -2,21 +2,13 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
+	"geminga/cmd/internal/daemon"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -42,25 +34,15 @@ func (p *statefulPod) parse(name string) error {
 
 // scaleCheck tells a pod that is removed for good from one that is restarted. Kubernetes sends both the same signal.
 type scaleCheck struct {
-	pod     statefulPod
-	server  string // host:port of the API server
-	account string // the directory with the service account's token, ca.crt and namespace
-	retry   time.Duration
-	log     *slog.Logger
+	pod statefulPod
+	api daemon.Kubernetes
+	log *slog.Logger
 
 	away bool // the last answer
 }
 
-const (
-	scaleAttempts = 5
-	scaleTimeout  = 5 * time.Second
-)
-
 func newScaleCheck(pod statefulPod, log *slog.Logger) *scaleCheck {
-	return &scaleCheck{
-		pod: pod, server: net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")),
-		account: "/var/run/secrets/kubernetes.io/serviceaccount", retry: time.Second, log: log,
-	}
+	return &scaleCheck{pod: pod, api: daemon.OwnKubernetes(), log: log}
 }
 
 // scaledAway reports whether the StatefulSet goes on without this pod. With no replicas at all it is only switched off. While the
@@ -72,7 +54,7 @@ func (c *scaleCheck) scaledAway(ctx context.Context) bool {
 			c.away = replicas > 0 && replicas <= c.pod.ordinal
 			return c.away
 		}
-		if attempt == scaleAttempts || jobs.Pause(ctx, c.retry) != nil {
+		if attempt == daemon.KubernetesAttempts || jobs.Pause(ctx, c.api.Retry) != nil {
 			c.log.Warn("cannot ask Kubernetes whether this bookie is scaled away", "assuming", c.away, "error", err)
 			return c.away
 		}
@@ -80,38 +62,11 @@ func (c *scaleCheck) scaledAway(ctx context.Context) bool {
 }
 
 func (c *scaleCheck) replicas(ctx context.Context) (int, error) {
-	var unread error
-	read := func(name string) string {
-		content, err := os.ReadFile(filepath.Join(c.account, name))
-		unread = errors.Join(unread, err)
-		return strings.TrimSpace(string(content))
-	}
-	token, ca, namespace := read("token"), read("ca.crt"), read("namespace")
-	if unread != nil {
-		return 0, unread
-	}
-	url := fmt.Sprintf("https://%s/apis/apps/v1/namespaces/%s/statefulsets/%s/scale", c.server, namespace, c.pod.set)
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return 0, err
-	}
-	request.Header.Set("Authorization", "Bearer "+token)
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(ca))
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
-	response, err := (&http.Client{Transport: transport, Timeout: scaleTimeout}).Do(request)
-	if err != nil {
-		return 0, err
-	}
-	defer response.Body.Close()
-	switch response.StatusCode {
-	case http.StatusOK:
-		var scale struct{ Spec struct{ Replicas int } }
-		err := json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(&scale)
-		return scale.Spec.Replicas, err
-	case http.StatusNotFound, http.StatusForbidden:
-		c.log.Warn("the StatefulSet or the right to read its scale is gone: stopping without a decommission", "status", response.Status)
+	var scale struct{ Spec struct{ Replicas int } }
+	status, err := c.api.Get(ctx, "/apis/apps/v1/namespaces/{namespace}/statefulsets/"+c.pod.set+"/scale", &scale)
+	if status == http.StatusNotFound || status == http.StatusForbidden {
+		c.log.Warn("the StatefulSet or the right to read its scale is gone: stopping without a decommission", "status", status)
 		return 0, nil
 	}
-	return 0, fmt.Errorf("%s: %s", url, response.Status)
+	return scale.Spec.Replicas, err
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"geminga/cmd/internal/daemon"
 )
 
 func TestAPodTellsScalingFromARestart(t *testing.T) {
@@ -27,11 +29,12 @@ func TestAPodTellsScalingFromARestart(t *testing.T) {
 		fmt.Fprintf(w, `{"spec":{"replicas":%d},"status":{"replicas":9}}`, next.Load().replicas)
 	}))
 	defer server.Close()
-	c := scaleCheck{server: server.Listener.Addr().String(), account: t.TempDir(), log: slog.New(slog.DiscardHandler)}
+	api := daemon.Kubernetes{Server: server.Listener.Addr().String(), Account: t.TempDir()}
+	c := scaleCheck{api: api, log: slog.New(slog.DiscardHandler)}
 	c.pod.parse("my-bookie-3")
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	for name, content := range map[string]string{"token": "t\n", "namespace": "ns", "ca.crt": string(ca)} {
-		os.WriteFile(filepath.Join(c.account, name), []byte(content), 0o600)
+		os.WriteFile(filepath.Join(api.Account, name), []byte(content), 0o600)
 	}
 	for i, a := range []answer{
 		{500, 3, false}, {200, 4, false}, {200, 3, true}, {500, 4, true}, {401, 4, true}, {200, 0, false},

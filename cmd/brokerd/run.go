@@ -116,6 +116,7 @@ func newServer(conf *brokerconf.Config, report settings.Report) (*server, error)
 // openBroker opens what every broker has: the client of the bookies, the server, the HTTP port, and in the background, in
 // a cluster, gossip.
 func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
+	s.conf.FindRack(ctx, s.log)
 	if err := s.openAuthentication(); err != nil {
 		return err
 	}

@@ -12,10 +12,26 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
+# Availability zones.
+zones:
+  # The label of the nodes whose value is their zone.
+  label: topology.kubernetes.io/zone
+  # Where a daemon's rack comes from, unless its settings have one.
+  #   node: it reads that label of its node. The chart creates a ClusterRole that may get nodes.
+  #   podLabel: from the same label of its pod, to which Kubernetes 1.35 and later copy the zone. It needs no rights.
+  #   none: it has no rack.
+  rackFrom: node
+  # preferred, required or none: whether pods spread evenly over the zones. With required, nodes without the label get no pods.
+  spread: preferred
+
 # TLS for clients, on 6651 and 8443. It closes 6650 and 8080, unless broker.settings names those ports.
 tls:
   # A Secret with tls.crt, tls.key and ca.crt.
   secretName: ""
+  # With an issuer of cert-manager, as {name: my-ca, kind: ClusterIssuer}, cert-manager writes and renews that Secret.
+  issuerRef: {}
+  # Further names and addresses for its certificate, such as those of the first connection from outside.
+  hosts: []
 
 # Authentication by tokens, and authorization.
 tokens:
@@ -29,6 +45,10 @@ tokens:
 clusterTls:
   bookieSecretName: ""
   brokerSecretName: ""
+  # With an issuer of cert-manager, that writes and renews both Secrets. Its CA must sign nothing else.
+  issuerRef: {}
+  # A Secret with gossip.keys, if the other two lack it. issuerRef needs it.
+  gossipSecretName: ""
 
 # A port for Kafka's clients, such as 9092; 0: none. `tls` and `tokens` apply to it: a token is the password of SASL PLAIN.
 # With it comes the schema registry on 8081. broker.settings.schemaRegistryPort moves that, or closes it with "".
@@ -49,7 +69,8 @@ objectStore:
   url: ""
   # A Secret with accessKeyId and secretAccessKey.
   secretName: ""
-  # Without a Secret, take the role of the pod or its node. broker.podSpec.serviceAccountName chooses the pod's.
+  # Without a Secret, take the role of the pod or its node. The brokers then run under the service account default, and get
+  # no rack from their node, unless broker.serviceAccountAnnotations or broker.podSpec.serviceAccountName is set.
   cloudRole: false
 
 backup:
@@ -123,6 +144,7 @@ bookie:
   # Added to the id of a bookie that starts with an empty volume. Set it only to replace a lost volume by hand.
   idSuffix: ""
   storage:
+    # To change it later, follow "Growing the bookies' volumes" in the manual.
     size: 20Gi
     # Empty: the cluster's default.
     className: ""
@@ -141,12 +163,15 @@ bookie:
   # preferred, required or none: whether two of these pods avoid the same topologyKey.
   antiAffinity: preferred
   topologyKey: kubernetes.io/hostname
-  # A rolling update waits so long after each pod, until DNS caches have its new address.
+  # A rolling update waits so long after each pod, until DNS caches have its new address. Before Kubernetes 1.34, a pod
+  # becomes ready no sooner than this after its start.
   minReadySeconds: 30
   # Of the disruption budget.
   maxUnavailable: 1
   # The daemon gets all but 15 s of this to hand its work over.
   terminationGracePeriodSeconds: 75
+  # Of the service account that the chart creates, unless podSpec names a serviceAccountName.
+  serviceAccountAnnotations: {}
   podLabels: {}
   podAnnotations: {}
   # Further fields of the pod: nodeSelector, tolerations, priorityClassName, … Each replaces the chart's own of that name.
@@ -168,12 +193,15 @@ broker:
   # preferred, required or none: whether two of these pods avoid the same topologyKey.
   antiAffinity: preferred
   topologyKey: kubernetes.io/hostname
-  # A rolling update waits so long after each pod, until DNS caches have its new address.
+  # A rolling update waits so long after each pod, until DNS caches have its new address. Before Kubernetes 1.34, a pod
+  # becomes ready no sooner than this after its start.
   minReadySeconds: 30
   # Of the disruption budget.
   maxUnavailable: 1
   # The daemon gets all but 15 s of this to hand its work over.
   terminationGracePeriodSeconds: 75
+  # Of the service account that the chart creates, unless podSpec names a serviceAccountName.
+  serviceAccountAnnotations: {}
   podLabels: {}
   podAnnotations: {}
   # Further fields of the pod: nodeSelector, tolerations, priorityClassName, … Each replaces the chart's own of that name.

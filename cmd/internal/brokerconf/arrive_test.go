@@ -24,7 +24,7 @@ func TestSettingsArrive(t *testing.T) {
 		"s3ManagedLedgerOffloadRegion", "s3ManagedLedgerOffloadServiceEndpoint", "s3ManagedLedgerOffloadCredentialId",
 		"s3ManagedLedgerOffloadCredentialSecret", "objectStoreCloudRoleEnabled", "objectStores", "objectStoreCacheSizeMB",
 		"backupRetentionHours", "schemaRegistryTlsEnabled", "functionWorkerWebServiceURL", "functionsAllowTenantCode",
-		"objectStoreVerifyMBPerSecond",
+		"objectStoreVerifyMBPerSecond", "kubernetesNodeName", "kubernetesRackLabel",
 	}
 	others := map[string]string{ // than the default, where it is neither a number nor a truth
 		"allowAutoTopicCreationType": "partitioned", "brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up",

@@ -68,6 +68,7 @@ type Config struct {
 	stores                         storeSettings
 	pulsar                         pulsar.Options
 	memory                         daemon.Memory
+	nodeRack                       daemon.NodeRack
 	loaded                         *settings.Set // that all of this comes from
 }
 
@@ -119,6 +120,7 @@ func (c *Config) registerNetwork(s *settings.Set) {
 		"name of the cluster in the admin API, in generated producer names, and for the clusters that it replicates with")
 	s.String(&c.Options.Rack, "rack", "", "the rack or availability zone of this broker, by the name that bookies and Kafka's "+
 		"client.rack use; traffic stays in the rack where possible. Empty: none")
+	c.nodeRack.Register(s)
 	s.String(&c.Bind, "bindAddress", "0.0.0.0", "address on which all ports listen")
 	s.String(&c.advertised, "advertisedAddress", "", "host that lookups answer and others dial; empty: bindAddress; when that is "+
 		"0.0.0.0, the name of this machine, or localhost in standalone")

@@ -1,6 +1,7 @@
 package brokerconf
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 
@@ -70,4 +71,9 @@ func (c *Config) EmbeddedOptions(log *slog.Logger, data string, firstStart bool)
 		return o, fmt.Errorf("%s: %w", data, err)
 	}
 	return o, nil
+}
+
+// FindRack takes the rack from the Kubernetes node, if the settings ask for that.
+func (c *Config) FindRack(ctx context.Context, log *slog.Logger) {
+	c.nodeRack.Fill(ctx, daemon.OwnKubernetes(), c.loaded, log)
 }

@@ -12,7 +12,7 @@ func (st *Setting) Derived() *Setting {
 // Given reports whether a file, the environment or a flag has set a value.
 func (s *Set) Given(name string) bool {
 	st := s.byName[name]
-	return st.source != fromDefault && !st.lowered
+	return st.source != fromDefault && !st.found
 }
 
 // Lower replaces the default of a loaded setting with n, if n is smaller or the default is empty. A value that was given stays.
@@ -22,7 +22,13 @@ func (s *Set) Lower(name string, n int, reason string) {
 	if def, err := strconv.Atoi(st.Default); s.Given(name) || err == nil && def <= n {
 		return
 	}
-	st.value, st.source, st.lowered = strconv.Itoa(n), reason, true
+	s.Derive(name, strconv.Itoa(n), reason)
+}
+
+// Derive gives a loaded setting a value that the daemon has found out, and that must be valid. reason is shown as the source.
+func (s *Set) Derive(name, value, reason string) {
+	st := s.byName[name]
+	st.value, st.source, st.found = value, reason, true
 	if err := st.parse(st.value); err != nil {
 		panic("settings: " + name + ": " + err.Error())
 	}
@@ -31,7 +37,7 @@ func (s *Set) Lower(name string, n int, reason string) {
 // Lowered returns name=value for each setting that Lower has changed for a reason.
 func (s *Set) Lowered(reason string) (all []string) {
 	for _, name := range s.order {
-		if st := s.byName[name]; st.lowered && st.source == reason {
+		if st := s.byName[name]; st.found && st.source == reason {
 			all = append(all, name+"="+st.value)
 		}
 	}

@@ -44,7 +44,7 @@ type Setting struct {
 	urls      bool
 	keepEmpty bool
 	derived   bool
-	lowered   bool // by Set.Lower
+	found     bool // its value is from Set.Derive
 	value     string
 	source    string   // fromDefault, or where the value came from
 	prefix    *Setting // whose value stands before Name; nil: none

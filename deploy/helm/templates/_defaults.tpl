@@ -7,8 +7,12 @@ may be older. A test compares these with values.yaml.
 {{- end -}}
 
 {{- define "geminga.defaults" -}}
-bookie: {quorumWaitSeconds: 86400, replaceLostVolumes: true, decommissionOnScaleDown: true, minReadySeconds: 30}
-broker: {minReadySeconds: 30}
+bookie: {quorumWaitSeconds: 86400, replaceLostVolumes: true, decommissionOnScaleDown: true, minReadySeconds: 30,
+  serviceAccountAnnotations: {}}
+broker: {minReadySeconds: 30, serviceAccountAnnotations: {}}
+zones: {label: topology.kubernetes.io/zone, rackFrom: node, spread: preferred}
+tls: {issuerRef: {}, hosts: []}
+clusterTls: {issuerRef: {}, gossipSecretName: ""}
 kafka: {port: 0}
 external:
   type: ""

@@ -1,10 +1,15 @@
+{{/* A quantity of Kubernetes in whole MiB; 0 if it is none. */}}
+{{- define "geminga.mebibytes" -}}
+{{- $number := regexFind "^[0-9.]+([eE][+]?[0-9]+)?" (toString .) -}}
+{{- $units := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 -}}
+{{- $unit := get $units (trimPrefix $number (toString .)) | default 0 -}}
+{{- divf (mulf $number $unit) 1048576 | int -}}
+{{- end -}}
+
 {{/* The memory limit of a role in MiB, or nothing. Takes (dict "root" $ "role" ROLE). */}}
 {{- define "geminga.memoryLimit" -}}
 {{- with (((get .root.Values .role).resources).limits).memory -}}
-{{- $number := regexFind "^[0-9.]+([eE][+]?[0-9]+)?" (toString .) -}}
-{{- $units := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
-{{- $unit := get $units (trimPrefix $number (toString .)) | default 0 -}}
-{{- $mib := divf (mulf $number $unit) 1048576 | int -}}
+{{- $mib := include "geminga.mebibytes" . | int -}}
 {{- if lt $mib 32 }}{{ fail (printf "%s.resources.limits.memory: %v is not a quantity of at least 32Mi" $.role .) }}{{ end -}}
 {{- $mib -}}
 {{- end -}}

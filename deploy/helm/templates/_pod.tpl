@@ -20,7 +20,10 @@
 {{- end -}}
 # A Service named geminga would give variables named GEMINGA_*, which the daemons refuse as unknown settings.
 enableServiceLinks: false
-automountServiceAccountToken: {{ and (eq .role "bookie") (include "geminga.readsScale" .root | empty | not) }}
+serviceAccountName: {{ include "geminga.account" . | quote }}
+# Kubernetes fills in this older name of the field. Unless Helm knows of it, a rollback would leave it, naming a deleted account.
+serviceAccount: {{ include "geminga.account" . | quote }}
+automountServiceAccountToken: {{ or (include "geminga.readsNode" .) (and (eq .role "bookie") (include "geminga.readsScale" .root)) | empty | not }}
 terminationGracePeriodSeconds: {{ $values.quorumWaitSeconds | default 0 | add $values.terminationGracePeriodSeconds }}
 imagePullSecrets: {{ toJson $all.image.pullSecrets }}
 # The daemons dial full names, which need no search list.
@@ -41,6 +44,13 @@ affinity:
 affinity:
   podAntiAffinity:
     preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ $term }}}]
+{{- end }}
+{{- if ne $all.zones.spread "none" }}
+topologySpreadConstraints:
+  - topologyKey: {{ quote $all.zones.label }}
+    maxSkew: 1
+    whenUnsatisfiable: {{ eq $all.zones.spread "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+    labelSelector: {matchLabels: {{ include "geminga.selector" . | fromYaml | toJson }}}
 {{- end }}
 containers:
   - name: {{ .role }}
@@ -104,6 +114,10 @@ containers:
       terminationGracePeriodSeconds: {{ int $values.terminationGracePeriodSeconds }} # a daemon that hangs waits for nobody
     readinessProbe:
       httpGet: {path: {{ quote $values.readinessPath }}, port: {{ $web }}, scheme: {{ upper $web }}}
+      {{- if semverCompare "<1.34.0-0" .root.Capabilities.KubeVersion.Version }}
+      # These versions ignore minReadySeconds in the rollout of a Parallel StatefulSet, but they do wait for readiness.
+      initialDelaySeconds: {{ int $values.minReadySeconds }}
+      {{- end }}
       periodSeconds: 5
       timeoutSeconds: 5
     resources: {{ toJson $values.resources }}
@@ -129,7 +143,16 @@ volumes:
   - {name: external, configMap: {name: {{ include "geminga.name" .root }}-external}}
   {{- end }}
   {{- range $name, $secret := $secrets }}{{ if $secret }}
+  {{- if and (eq $name "cluster") $all.clusterTls.gossipSecretName }}
+  - name: cluster
+    projected:
+      defaultMode: 0440
+      sources:
+        - secret: {name: {{ quote $secret }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}, {key: ca.crt, path: ca.crt}]}
+        - secret: {name: {{ quote $all.clusterTls.gossipSecretName }}, items: [{key: gossip.keys, path: gossip.keys}]}
+  {{- else }}
   - {name: {{ $name }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
+  {{- end }}
   {{- end }}{{ end }}
   {{- range $values.volumes }}
   - {{ toJson . }}

@@ -41,6 +41,33 @@ Takes (dict "root" $ "checksum" CHECKSUM-OF-THE-NEW-PODS).
 {{- end -}}
 {{- end -}}
 
+{{/* Refuses to remove bookies whose service account loses its right in the same upgrade: they would stop without a decommission. */}}
+{{- define "geminga.checkScaleDown" -}}
+{{- $name := printf "%s-bookie" (include "geminga.name" .) -}}
+{{- $account := include "geminga.account" (dict "root" . "role" "bookie") -}}
+{{- if and .Values.bookie.replicas (include "geminga.readsScale" .) -}}
+  {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int -}}
+  {{- range untilStep (int .Values.bookie.replicas) $running 1 -}}
+    {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) -}}
+    {{- if ne (dig "spec" "serviceAccountName" $account $pod) $account -}}
+      {{- fail (printf "%s-%d still runs under another service account than %s, and could not give its data away: upgrade first, and lower bookie.replicas when the rollout has ended" $name . $account) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Kubernetes would refuse another size too, but only in the middle of the upgrade, and without saying what to do. */}}
+{{- define "geminga.checkVolumeSize" -}}
+{{- $name := printf "%s-bookie" (include "geminga.name" .) -}}
+{{- $wanted := .Values.bookie.storage.size -}}
+{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "volumeClaimTemplates" list -}}
+  {{- $size := .spec.resources.requests.storage -}}
+  {{- if ne (include "geminga.mebibytes" $size) (include "geminga.mebibytes" $wanted) -}}
+    {{- fail (printf "bookie.storage.size is %s, but the StatefulSet has %s, which cannot change. To grow the volumes, patch each PersistentVolumeClaim, run `kubectl delete statefulset %s --cascade=orphan`, and upgrade again: see docs/operating/kubernetes.md" $wanted $size $name) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Not empty if the bookies decommission themselves when they are scaled away. */}}
 {{- define "geminga.readsScale" -}}
 {{- $bookie := (include "geminga.values" . | fromJson).bookie -}}

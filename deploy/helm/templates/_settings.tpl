@@ -9,6 +9,8 @@
 {{- $_ = set $settings "gossipJoin" (printf "%s-bookie.%s:%v" $name $domain ($values.bookie.settings.gossipPort | default 7946)) -}}
 {{- if ne (empty $values.clusterTls.bookieSecretName) (empty $values.clusterTls.brokerSecretName) -}}
 {{- fail "clusterTls needs both bookieSecretName and brokerSecretName" -}}
+{{- else if and $values.clusterTls.gossipSecretName (not $values.clusterTls.bookieSecretName) -}}
+{{- fail "clusterTls.gossipSecretName needs bookieSecretName and brokerSecretName" -}}
 {{- else if $values.clusterTls.bookieSecretName -}}
 {{- $_ = set $settings "clusterSecretsDirectory" "/secrets/cluster" -}}
 {{- end -}}
@@ -150,6 +152,7 @@ kubernetesPodName: $(POD_NAME)
 {{- else if include "geminga.registryPort" .root }}
 schemaRegistryPort: {{ include "geminga.registryPort" .root }}
 {{- end }}
+{{ include "geminga.rackSettings" . }}
 {{- end -}}
 
 {{/* The port of the schema registry, or nothing. It comes with Kafka's port, unless another port of the broker has its number. */}}

@@ -2,6 +2,8 @@
 {{- fail "bookie.replicas is below bookie.initialMembers, and a first start waits for all of those" }}
 {{- end }}
 {{- include "geminga.checkShrink" . }}
+{{- include "geminga.checkScaleDown" . }}
+{{- include "geminga.checkVolumeSize" . }}
 {{- range $role := list "bookie" "broker" }}
 {{- $this := dict "root" $ "role" $role }}
 {{- $values := get (include "geminga.values" $ | fromJson) $role }}

@@ -12,6 +12,7 @@ import (
 type object struct {
 	Kind     string
 	Metadata struct{ Name string }
+	Subjects []struct{ Name string }
 	Data     map[string]string
 	Spec     struct {
 		Selector map[string]any
@@ -28,6 +29,8 @@ type object struct {
 }
 
 type podSpec struct {
+	Account      string         `yaml:"serviceAccountName"`
+	Token        bool           `yaml:"automountServiceAccountToken"`
 	ServiceLinks *bool          `yaml:"enableServiceLinks"`
 	Grace        int            `yaml:"terminationGracePeriodSeconds"`
 	Security     map[string]any `yaml:"securityContext"`
@@ -53,7 +56,8 @@ type container struct {
 }
 
 type probe struct {
-	Get struct{ Path, Port, Scheme string } `yaml:"httpGet"`
+	Delay int                                 `yaml:"initialDelaySeconds"`
+	Get   struct{ Path, Port, Scheme string } `yaml:"httpGet"`
 }
 
 const domain = ".ns.svc.cluster.local"

@@ -12,7 +12,8 @@ import (
 )
 
 // apiServer answers what Helm asks about a release whose pods have a checksum. Each letter of bookies is a pod: r is ready,
-// n is not ready, t is terminating, and - is missing. It returns the flags that lead Helm there.
+// n is not ready, t is terminating, d is ready under the service account default, and - is missing.
+// It returns the flags that lead Helm there.
 func apiServer(t *testing.T, checksum, bookies string) []string {
 	resources := func(group string, kinds ...string) string {
 		for i, kind := range kinds {
@@ -26,21 +27,23 @@ func apiServer(t *testing.T, checksum, bookies string) []string {
 		"/apis": `{"kind":"APIGroupList","groups":[{"name":"apps","versions":[{"groupVersion":"apps/v1","version":"v1"}]},
 			{"name":"rbac.authorization.k8s.io","versions":[{"groupVersion":"rbac.authorization.k8s.io/v1","version":"v1"}]},
 			{"name":"policy","versions":[{"groupVersion":"policy/v1","version":"v1"}]}]}`,
-		"/api/v1":                            resources("v1", "Pod", "Service", "ConfigMap"),
-		"/apis/apps/v1":                      resources("apps/v1", "StatefulSet"),
-		"/apis/policy/v1":                    resources("policy/v1", "PodDisruptionBudget"),
-		"/apis/rbac.authorization.k8s.io/v1": resources("rbac.authorization.k8s.io/v1", "Role", "RoleBinding"),
+		"/api/v1":         resources("v1", "Pod", "Service", "ConfigMap", "ServiceAccount"),
+		"/apis/apps/v1":   resources("apps/v1", "StatefulSet"),
+		"/apis/policy/v1": resources("policy/v1", "PodDisruptionBudget"),
+		"/apis/rbac.authorization.k8s.io/v1": resources("rbac.authorization.k8s.io/v1", "Role", "RoleBinding", "ClusterRole",
+			"ClusterRoleBinding"),
 		"/apis/apps/v1/namespaces/ns/statefulsets/geminga-bookie": fmt.Sprintf(
 			`{"apiVersion":"apps/v1","kind":"StatefulSet","metadata":{"annotations":{"geminga/pod-checksum":%q}},"spec":{"replicas":%d}}`,
 			checksum, len(bookies)),
 	}
 	for i, state := range bookies {
 		fields, exists := map[rune][]any{
-			'r': {"", "True"}, 'n': {"", "False"}, 't': {`"deletionTimestamp":"2026-01-01T00:00:00Z"`, "True"},
+			'r': {"", "", "True"}, 'n': {"", "", "False"}, 't': {`"deletionTimestamp":"2026-01-01T00:00:00Z"`, "", "True"},
+			'd': {"", `"serviceAccountName":"default"`, "True"},
 		}[state]
 		if exists {
 			pages[fmt.Sprintf("/api/v1/namespaces/ns/pods/geminga-bookie-%d", i)] = fmt.Sprintf(
-				`{"apiVersion":"v1","kind":"Pod","metadata":{%s},"status":{"conditions":[{"type":"Ready","status":%q}]}}`, fields...)
+				`{"apiVersion":"v1","kind":"Pod","metadata":{%s},"spec":{%s},"status":{"conditions":[{"type":"Ready","status":%q}]}}`, fields...)
 		}
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -93,4 +96,5 @@ func TestChartKeepsEnoughBookies(t *testing.T) {
 	const two = "--set=bookie.initialMembers=1,bookie.replicas=2"
 	refused(t, "cannot be lowered to 2", helmTemplate(append(apiServer(t, "", "rrr"), two)...)...)
 	run(t, helmTemplate(append(apiServer(t, "", "r"), two)...)...)
+	refused(t, "geminga-bookie-3 still runs under another service account", helmTemplate(apiServer(t, "", "dddd")...)...)
 }

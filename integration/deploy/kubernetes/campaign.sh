@@ -13,7 +13,7 @@ set -euo pipefail
 bin=$(realpath "$1")
 shift
 cd "$(dirname "$0")"
-from=${FROM:-65059df}
+from=${FROM:-9466cf4}
 work=$bin/_kubernetes
 export CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false -gcflags=all=-dwarf=false'
 
@@ -43,7 +43,10 @@ for daemon in bookied brokerd; do
 	image $daemon new "$bin/$daemon" "$bin/geminga"
 done
 
-test=("$work/test" -test.v -test.timeout=60m -programs="$bin" -images="$work/images" -old-chart="$work/$from/deploy/helm" "$@")
+certManager=$(go -C / mod download -json github.com/cert-manager/cert-manager@v1.21.3 | sed -n 's/.*"Dir": "\(.*\)",/\1/p')
+
+test=("$work/test" -test.v -test.timeout=60m -programs="$bin" -images="$work/images" -old-chart="$work/$from/deploy/helm"
+	-certificate-crd="$certManager/deploy/crds/cert-manager.io_certificates.yaml" "$@")
 case " $* " in
 *-kubeconfig[=\ ]*) exec "${test[@]}" ;;
 *) exec ./cluster.sh "$work/cluster" "${test[@]}" -own-cluster -kubeconfig="$work/cluster/kubeconfig" -load='ctr -n k8s.io images import' ;;

@@ -127,7 +127,7 @@ worker() {
 	EOF
 	start containerd --config /run/containerd.toml
 	await ctr version
-	start kubelet --kubeconfig="$KUBECONFIG" --config=/run/kubelet.yaml --node-ip=$node
+	start kubelet --kubeconfig="$KUBECONFIG" --config=/run/kubelet.yaml --node-ip=$node --node-labels=topology.kubernetes.io/zone=zone-a
 	await kubectl wait --for=condition=Ready node/node --timeout=1s
 	start kube-proxy --kubeconfig="$KUBECONFIG" --cluster-cidr=10.78.0.0/24 --conntrack-max-per-core=0
 }
@@ -145,13 +145,19 @@ add_ons() {
 	start coredns -conf /run/Corefile
 	start traefik --global.checkNewVersion=false --global.sendAnonymousUsage=false --providers.kubernetesIngress \
 		--entryPoints.web.address=$node:443 --entryPoints.web.http.tls --serversTransport.insecureSkipVerify
-	# Empty directories stand in for a provisioner. None is used twice.
+	kubectl create -f - >/dev/null <<-EOF
+		---
+		{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: kubernetes.io/no-provisioner, allowVolumeExpansion: true,
+		 metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}}
+	EOF
+	# Empty file systems in memory stand in for a provisioner. None is used twice.
 	for i in $(seq 24); do
 		mkdir -p "/var/lib/volumes/$i"
+		mount -t tmpfs -o size=20g tmpfs "/var/lib/volumes/$i"
 		cat <<-EOF
 			---
 			{apiVersion: v1, kind: PersistentVolume, metadata: {name: volume-$i}, spec: {
-			 capacity: {storage: 20Gi}, accessModes: [ReadWriteOnce], local: {path: /var/lib/volumes/$i},
+			 storageClassName: local, capacity: {storage: 20Gi}, accessModes: [ReadWriteOnce], local: {path: /var/lib/volumes/$i},
 			 nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]}]}}}}
 		EOF
 	done | kubectl create --validate=false -f - >/dev/null

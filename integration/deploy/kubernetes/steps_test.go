@@ -25,12 +25,17 @@ var steps = []step{
 	{"upgrade", nil, upgrade},
 	{"rollback", nil, rollBack},
 	{"node-ports", nil, useNodePorts},
+	{"zones", nil, useZones},
+	{"spread", nil, spreadOverZones},
+	{"pace", nil, paceARollout},
+	{"grow", nil, growVolumes},
 	{"scale-up", nil, scaleUp},
 	{"scale-down", nil, scaleDown},
 	{"evict", nil, evict},
 	{"volume", nil, loseVolume},
 	{"restart", nil, restartWithABookieDown},
 	{"force", nil, forceAStop},
+	{"cert-manager", nil, useCertManager},
 	{"load-balancers", reinstallBehindLoadBalancers, useREST},
 }
 
@@ -115,6 +120,7 @@ func (c *cluster) runsImages(tag string) {
 func upgrade(c *cluster, _ *load) {
 	c.set(newBuild)
 	c.runsImages("new")
+	hasRacks(c)
 }
 
 // rollBack takes back first the images alone, then the chart.
