@@ -260,6 +260,9 @@ campaign.reliability: build ## kills, power cuts, partitions and clocks, as root
 campaign.upgrade: build ## a rolling restart under load from an earlier build, as root; ARGS='-from COMMIT_OR_DIR'
 	$(RELIABILITY) $(ARGS) upgrade
 
+campaign.zones: build ## an hour in three zones with every feature on, lost zones and an upgrade, as root; ARGS='-for 4m' for a short run
+	cd integration && $(GO) run ./cmd/zones -bin ../$(BIN) $(ARGS)
+
 campaign.secure: build ## with TLS, tokens and authorization: kills, a change of the CA under load, the client's first tier
 	$(INTEGRATION) -timeout 30m -v -run '^Test(Kills$$|Chaos$$|Secure)' ./cluster -bin ../../$(BIN) -secure -chaos.rounds 5 $(ARGS)
 	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -on secure -lists compat/clientsuite/t1.txt

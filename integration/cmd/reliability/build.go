@@ -8,10 +8,11 @@ import (
 	"errors"
 	"log"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"sync"
+
+	"geminga/integration/internal/harness"
 )
 
 // build makes the daemons of the jobs that do not start with those of -bin.
@@ -21,7 +22,7 @@ func build(ctx context.Context, o options, jobs []*job, dir string) error {
 		return err
 	}
 	withClocks := sync.OnceValue(func() error { return buildWithClocks(ctx, source, dir) })
-	older := sync.OnceValues(func() (string, error) { return buildOlder(ctx, source, o.From, dir) })
+	older := sync.OnceValues(func() (string, error) { return harness.BuildOlder(ctx, source, o.From, dir) })
 	for _, j := range jobs {
 		switch s := j.scenario(); {
 		case s.clocks:
@@ -53,28 +54,5 @@ func buildWithClocks(ctx context.Context, source, dir string) error {
 	if err = errors.Join(err, os.WriteFile(overlay, text, 0o644)); err != nil {
 		return err
 	}
-	return goBuild(ctx, source, dir, "-overlay", overlay, "-ldflags=-s -checklinkname=0")
-}
-
-func buildOlder(ctx context.Context, source, from, dir string) (string, error) {
-	if info, err := os.Stat(from); err == nil && info.IsDir() {
-		return from, nil
-	}
-	log.Printf("building %s", from)
-	archive := filepath.Join(dir, "source.tar")
-	if err := execute(exec.CommandContext(ctx, "git", "-C", source, "archive", "-o", archive,
-		"--end-of-options", from)); err != nil {
-		return "", err
-	}
-	if err := execute(exec.CommandContext(ctx, "tar", "-C", dir, "-xf", archive)); err != nil {
-		return "", err
-	}
-	return dir, goBuild(ctx, dir, dir)
-}
-
-func goBuild(ctx context.Context, source, dir string, flags ...string) error {
-	args := append([]string{"build", "-C", source, "-trimpath", "-buildvcs=false", "-pgo=off", "-o", dir + "/"}, flags...)
-	cmd := exec.CommandContext(ctx, "go", append(args, "./cmd/bookied", "./cmd/brokerd")...)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	return execute(cmd)
+	return harness.BuildDaemons(ctx, source, dir, "-overlay", overlay, "-ldflags=-s -checklinkname=0")
 }

@@ -142,8 +142,8 @@ func (c *cluster) prepareBookie(m *machine, dir string) (err error) {
 	for _, b := range c.bookies {
 		members = append(members, fmt.Sprintf("%s=%s:3181", b.Name, b.addr))
 	}
-	return execute(exec.Command(m.Args[m.binary], "init", "--data", dir, "--id", m.Name, "--cluster-id", "faults", "--members",
-		strings.Join(members, ",")))
+	return harness.Execute(exec.Command(m.Args[m.binary], "init", "--data", dir, "--id", m.Name, "--cluster-id", "faults",
+		"--members", strings.Join(members, ",")))
 }
 
 func (c *cluster) note(format string, args ...any) {
@@ -231,11 +231,4 @@ func retry(limit time.Duration, try func(context.Context) error) error {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-}
-
-func execute(cmd *exec.Cmd) error {
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%v: %w: %s", cmd, err, out)
-	}
-	return nil
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"geminga/integration/internal/harness"
 )
 
 // disk is ext4 on a device with a volatile write cache. The device is a file in a second ext4, whose page cache plays that
@@ -47,7 +49,8 @@ func (v volume) create(size string) error {
 	if err := os.MkdirAll(v.dir, 0o755); err != nil {
 		return err
 	}
-	if err := execute(exec.Command("mkfs.ext4", "-q", "-b", "4096", "-N", "4096", "-J", "size=4", v.image, size)); err != nil {
+	mkfs := exec.Command("mkfs.ext4", "-q", "-b", "4096", "-N", "4096", "-J", "size=4", v.image, size)
+	if err := harness.Execute(mkfs); err != nil {
 		return err
 	}
 	return v.mount()
@@ -55,7 +58,7 @@ func (v volume) create(size string) error {
 
 // mount turns off ext4's periodic commit and its flush at a rename: both would cover up a missing sync.
 func (v volume) mount() error {
-	return execute(exec.Command("mount", "-t", "ext4", "-o",
+	return harness.Execute(exec.Command("mount", "-t", "ext4", "-o",
 		"loop,commit=600,noauto_da_alloc,noinit_itable,errors=remount-ro", v.image, v.dir))
 }
 

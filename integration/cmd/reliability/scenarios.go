@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"geminga/integration/internal/harness"
 )
 
 // scenario is a kind of fault. After each round the network is healed, what was stopped is started, and service must be back.
@@ -102,7 +104,7 @@ func powerCut(c *cluster, n int) error {
 func powerCutUnsynced(c *cluster, _ int) error {
 	time.Sleep(5 * time.Second) // the writes of the start are over
 	for _, m := range c.bookies {
-		if err := execute(exec.Command("sync", "--file-system", m.disk.files.dir)); err != nil {
+		if err := harness.Execute(exec.Command("sync", "--file-system", m.disk.files.dir)); err != nil {
 			return err
 		}
 	}

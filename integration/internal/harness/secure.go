@@ -109,3 +109,8 @@ func (o operator) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	return (&http.Transport{DialTLSContext: source.Dialer(nil), DisableKeepAlives: true}).RoundTrip(r)
 }
+
+// SecureClient calls a broker's HTTP port by https, with a token.
+func SecureClient(trustFile, token string) http.Client {
+	return http.Client{Transport: operator{certs.Options{TrustFile: trustFile}, token}}
+}

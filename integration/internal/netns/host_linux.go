@@ -37,12 +37,34 @@ func onlyLoopback() bool {
 
 func namespacePath(fd int) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), fd) }
 
-// inNewNamespace calls f in a new network namespace, with a descriptor of the old one. It returns one of the new one.
-func inNewNamespace(f func(home int) error) (int, error) {
-	current := func() (int, error) { return unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0) }
+func currentNamespace() (int, error) {
+	return unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+}
+
+// dial connects from the host's namespace. The address must be numeric, so that the socket is made on this goroutine.
+func (h *host) dial(ctx context.Context, address string) (net.Conn, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	home, err := current()
+	home, err := currentNamespace()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = unix.Close(home) }()
+	if err := unix.Setns(h.namespace, unix.CLONE_NEWNET); err != nil {
+		return nil, err
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp4", address)
+	if back := unix.Setns(home, unix.CLONE_NEWNET); back != nil {
+		return nil, back
+	}
+	return conn, err
+}
+
+// inNewNamespace calls f in a new network namespace, with a descriptor of the old one. It returns one of the new one.
+func inNewNamespace(f func(home int) error) (int, error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	home, err := currentNamespace()
 	if err != nil {
 		return 0, err
 	}
@@ -50,15 +72,16 @@ func inNewNamespace(f func(home int) error) (int, error) {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return 0, err
 	}
-	fd, err := current()
+	fd, err := currentNamespace()
 	return fd, errors.Join(err, f(home), unix.Setns(home, unix.CLONE_NEWNET))
 }
 
 // host has the same address on eth0, which leads to the bridge, and on tun0, which leads to this process.
 type host struct {
-	tun      *os.File
-	tunIndex int
-	netlink  int // a socket in its namespace
+	tun       *os.File
+	tunIndex  int
+	netlink   int // a socket in its namespace
+	namespace int
 }
 
 // ip runs commands of iproute2 in the namespace of the calling thread.
@@ -93,7 +116,8 @@ func newHost(addr netip.Addr) (*host, error) {
 		return nil, err
 	}
 	netlink, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
-	return &host{os.NewFile(uintptr(fd), "tun0"), device.Index, netlink}, err
+	namespace, openErr := currentNamespace()
+	return &host{os.NewFile(uintptr(fd), "tun0"), device.Index, netlink, namespace}, errors.Join(err, openErr)
 }
 
 // divert adds or deletes a route through tun0. With a process for each route, a partition would begin link by link.

@@ -1,9 +1,11 @@
 package netns
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"os"
 	"sync"
@@ -68,6 +70,14 @@ func (n *Network) attach() (netip.Addr, error) {
 	n.hosts[addr] = h
 	go n.carry(addr, h.tun)
 	return addr, nil
+}
+
+// Dial opens a TCP connection from one of the hosts to a numeric address. It lets a client in this process run on that host.
+func (n *Network) Dial(ctx context.Context, from netip.Addr, address string) (net.Conn, error) {
+	n.mu.Lock()
+	h := n.hosts[from]
+	n.mu.Unlock()
+	return h.dial(ctx, address)
 }
 
 // Set changes one direction of a link. Heal reports its errors.
