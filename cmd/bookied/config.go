@@ -95,8 +95,7 @@ func (c *config) register() *settings.Set {
 	s.Duration(&c.metadataElection, "metadataElectionTimeoutMillis", 1000, time.Millisecond,
 		"silence of the metadata leader after which another is elected; raise it on starved machines")
 	s.Duration(&c.groupElection, "ledgerGroupElectionTimeoutMillis", 1500, time.Millisecond,
-		"the same for a ledger group's preferred leader; the other replicas wait twice as long. Topics do not wait for it: they go "+
-			"on in another group")
+		"the same for the leader of a ledger group. Open topics do not wait for it: they go on in another group")
 	s.DurationOrNone(&c.refused, "refusedConnectionElectionMillis", 200, time.Millisecond,
 		"a leader whose port has refused connections for so long is taken for dead, without waiting for the timeouts above; 0: never")
 	s.Duration(&c.shutdown, "shutdownTimeoutSeconds", 8, time.Second, "seconds that a clean shutdown may take")

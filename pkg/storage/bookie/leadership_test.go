@@ -234,3 +234,38 @@ func TestStartWithoutThePreferredReplica(t *testing.T) {
 		t.Errorf("%s leads without the last entries", got)
 	}
 }
+
+// Raft alone would need up to three timeouts of a follower, which are twice those of the preferred leader.
+func TestSilentLeaderIsSucceededAfterOneTimeout(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newSim(t, rand.New(rand.NewPCG(1, 1)), 3)
+		defer s.stopAll()
+		isolate := func(id string, cut bool) {
+			for _, other := range except(s.ids, id) {
+				s.net.SetCut(id, other, cut)
+				s.net.SetCut(other, id, cut)
+			}
+		}
+		for range 3 {
+			old := s.leader(1)
+			isolate(old, true)
+			time.Sleep(790 * time.Millisecond) // the timeouts are 400 and 800 ms
+			if !slices.ContainsFunc(except(s.ids, old), func(id string) bool { return s.nodes[id].groups.Get(1).IsReady() }) {
+				t.Errorf("nobody has succeeded %s", old)
+			}
+			isolate(old, false)
+			time.Sleep(10 * time.Second) // the preferred leader is back
+		}
+
+		id := s.leader(1)
+		leader, follower := s.nodes[id].groups.Get(1), except(s.ids, id)[0]
+		term := leader.Raft.CurrentTerm()
+		s.net.SetCut(id, follower, true)
+		time.Sleep(5 * time.Second)
+		s.net.SetCut(id, follower, false)
+		time.Sleep(time.Second)
+		if !leader.IsReady() || leader.Raft.CurrentTerm() != term {
+			t.Errorf("a follower that alone heard nothing has deposed its leader: term %d, then %d", term, leader.Raft.CurrentTerm())
+		}
+	})
+}

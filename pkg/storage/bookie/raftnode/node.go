@@ -140,6 +140,12 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 	}))
 	n.Transport.refusedVote = n.standIn
 	n.wg.Go(n.watchLeadership)
+	shortest := o.PreferredTimeout
+	if no.ID == ledger.MetadataGroup {
+		shortest = no.Timeout
+	}
+	n.Transport.voter.Store(&silentVoter{n, shortest * 2 / 3})
+	n.wg.Go(func() { n.replaceSilentLeaders(shortest) })
 	if !no.Abstains {
 		n.wg.Go(func() { n.campaignAtStart(no.Timeout, no.Preferred) })
 	}

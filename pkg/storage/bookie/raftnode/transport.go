@@ -35,6 +35,7 @@ type Transport struct {
 	ahead           atomic.Pointer[readAhead]      // may be nil
 	schedule        *schedule                      // may be nil
 	refusedVote     func(*raft.RequestVoteRequest) // may be nil
+	voter           atomic.Pointer[silentVoter]    // may be nil
 	Lagging         *Lagging
 	absences        absences
 	// whether this replica leads it in that term; may be nil
@@ -365,7 +366,13 @@ func (t *Transport) Serve(ctx context.Context, command any, timeout time.Duratio
 	if err := t.accepts(command); err != nil {
 		return nil, err
 	}
+	if req, ok := command.(*raft.RequestVoteRequest); ok && t.voter.Load().mayVote() {
+		req.LeadershipTransfer = true // the only way to have the library vote while it knows a leader
+	}
 	answer, err := t.deliver(ctx, command, nil, timeout)
+	if vote, ok := answer.(*raft.RequestPreVoteResponse); ok && !vote.Granted {
+		vote.Granted = t.voter.Load().grants(command.(*raft.RequestPreVoteRequest))
+	}
 	if vote, ok := answer.(*raft.RequestVoteResponse); ok && !vote.Granted && t.refusedVote != nil {
 		t.refusedVote(command.(*raft.RequestVoteRequest))
 	}
