@@ -38,12 +38,14 @@ type conns struct {
 	byAddr map[string]*[lanes]*grpc.ClientConn
 	reads  map[string]chan struct{} // semaphores, by address
 	via    map[string]string        // by address: the bookie that relays its calls, if any
+	silent map[string]bool          // by address: its host does not answer
 	closed bool
 }
 
 func newConns(opts *Options) *conns {
 	c := &conns{
 		opts: opts, byAddr: map[string]*[lanes]*grpc.ClientConn{}, reads: map[string]chan struct{}{}, via: map[string]string{},
+		silent: map[string]bool{},
 	}
 	c.readLanes = readlane.NewPool(opts.Dial, opts.ConnectTimeout)
 	c.cluster.uuid, c.cluster.status = opts.UUID, c.status
@@ -94,6 +96,9 @@ func (c *conns) get(address string, l lane) (*grpc.ClientConn, error) {
 	defer c.mu.Unlock()
 	if c.closed {
 		return nil, fmt.Errorf("%w: client closed", bookierpc.ErrNotSent)
+	}
+	if c.silent[address] && c.via[address] == "" {
+		return nil, fmt.Errorf("%w: cannot connect to %s: its host does not answer", bookierpc.ErrNotSent, address)
 	}
 	pair := c.byAddr[address]
 	if pair == nil {

@@ -72,9 +72,10 @@ func (t *topology) applyGroup(name string, record []byte) error {
 // discovery asks the bookies for their status, and feeds the answers to the topology and to outages.
 type discovery struct {
 	*env
-	meta    *bookierpc.Metadata
-	outages *outages
-	foreign sync.Map // addresses already logged as belonging to another cluster
+	meta     *bookierpc.Metadata
+	outages  *outages
+	foreign  sync.Map // addresses already logged as belonging to another cluster
+	checking sync.Map // addresses for which checkIfBack runs
 
 	strangers atomic.Pointer[[]string] // see Client.Strangers
 }
@@ -115,7 +116,7 @@ func (d *discovery) pollOnce() {
 	_ = d.conns.cluster.meet(d.ctx) // if it fails, so do the calls, which report it
 	for _, address := range d.topology.targets() {
 		wg.Go(func() {
-			status, err := d.status(d.ctx, address)
+			status, err := d.statusOrSilence(address)
 			if _, logged := d.foreign.Load(address); errors.Is(err, ErrWrongCluster) && !logged {
 				d.foreign.Store(address, true)
 				d.log.Warn("ignoring a bookie of another cluster", "error", err)

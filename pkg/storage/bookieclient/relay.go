@@ -132,6 +132,10 @@ func (c *conns) reroute(address, via string) {
 	delete(c.byAddr, address)
 	c.via[address] = via
 	c.mu.Unlock()
+	closeAll(old)
+}
+
+func closeAll(old *[lanes]*grpc.ClientConn) {
 	for l := range lanes {
 		if old != nil && old[l] != nil {
 			_ = old[l].Close()
