@@ -132,6 +132,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	}
 	s.peers.Transport = s.uuid.Transport(s.peers.Transport)
 	s.members.CheckForStrangers(s.peers.Transport, s.conf.CallsByTLS(), s.log)
+	s.peers.Transport = s.members.Transport(s.peers.Transport)
 	s.addCredentials(s.members.Brokers)
 	s.client, err = bookieclient.Open(bookieclient.Options{
 		Bookies: bookies, ClusterID: s.conf.BookieCluster, UUID: &s.uuid, Logger: s.log, MeterProvider: s.tele.MeterProvider(),

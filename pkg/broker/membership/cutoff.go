@@ -104,6 +104,8 @@ func (m *Members) WatchCutOff(ctx context.Context, client *bookieclient.Client, 
 		others := slices.DeleteFunc(cluster.WithRole(gossip.Members(), cluster.Broker), func(b cluster.Member) bool {
 			return b.Name == gossip.Self().Name
 		})
+		silent, all := client.SilentBookies()
+		m.noteSilentBookies(silent, all, others)
 		storage := client.Storage()
 		if storage.Metadata.State == bookieclient.Leaderless {
 			c.probe(ctx, client)

@@ -20,6 +20,9 @@ import (
 type Members struct {
 	cluster atomic.Pointer[cluster.Cluster]
 	ports   portProber
+	// zoneLost says that the hosts of some bookies, but of fewer than half, do not answer this broker.
+	zoneLost atomic.Bool
+	calls    calls
 }
 
 // Follow takes the members from gossip, once that runs.
@@ -43,7 +46,7 @@ func (m *Members) Brokers() []ownership.Member {
 	}
 	var out []ownership.Member
 	for _, b := range cluster.WithRole(c.Members(), cluster.Broker) {
-		if b.Name == c.Self().Name || !m.refuses(b) && b.Services[serviceStorage] != storageCutOff {
+		if b.Name == c.Self().Name || !m.refuses(b) && !m.lostWithZone(b) && b.Services[serviceStorage] != storageCutOff {
 			out = append(out, brokerOf(b))
 		}
 	}
@@ -70,6 +73,26 @@ func serviceAddress(b cluster.Member) string {
 }
 
 func (m *Members) refuses(b cluster.Member) bool { return m.ports.refuses(serviceAddress(b)) }
+
+// lostWithZone reports that a broker has gone silent together with a minority of the bookies, as when a zone is cut off. Silence
+// alone proves too little: if only the link between two brokers is broken, they would take each other's bundles.
+func (m *Members) lostWithZone(b cluster.Member) bool {
+	return m.zoneLost.Load() && m.ports.justWentSilent(serviceAddress(b))
+}
+
+// noteSilentBookies takes the result of bookieclient.Client.SilentBookies, and the other brokers in the gossip.
+func (m *Members) noteSilentBookies(silent, all int, brokers []cluster.Member) {
+	m.zoneLost.Store(silent > 0 && 2*silent < all)
+	if !m.zoneLost.Load() {
+		m.calls.forgetLost()
+		return
+	}
+	for _, b := range brokers {
+		m.refuses(b) // keeps the probes going
+		web := brokerOf(b).Addresses
+		m.calls.setLost(m.lostWithZone(b), web.WebURL, web.WebURLTLS)
+	}
+}
 
 // Settled reports whether gossip runs and has had time to find all members.
 func (m *Members) Settled() bool {

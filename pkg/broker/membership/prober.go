@@ -19,6 +19,9 @@ const (
 	probeRecent = 20 * time.Millisecond
 	// silentFor is longer than gossip needs to find out that a host is gone.
 	silentFor = 8 * time.Second
+	// A silence from lostAfter to lostUntil may count as the loss of a host. If gossip still has the member then,
+	// others reach it.
+	lostAfter, lostUntil = 600 * time.Millisecond, 15 * time.Second
 )
 
 // portProber remembers which addresses refuse connections. It dials in the background when asked about an address.
@@ -51,6 +54,15 @@ func (r *portProber) refuses(addr string) bool {
 		r.startLocked(addr, p)
 	}
 	return !p.refusedSince.IsZero() && now.Sub(p.refusedSince) >= refusedFor
+}
+
+// justWentSilent reports that an address that used to answer has ignored several connections in a row. refuses starts the probes.
+func (r *portProber) justWentSilent(addr string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p := r.probeOfLocked(addr)
+	return !p.silentSince.IsZero() && p.at.Sub(p.silentSince) >= lostAfter && time.Since(p.silentSince) < lostUntil &&
+		time.Since(p.at) <= probeFresh
 }
 
 // ask tells whether the address takes connections, as of probeRecent ago at most.
