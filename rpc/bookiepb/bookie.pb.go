@@ -404,6 +404,7 @@ type ReadRequest struct {
 	Confirmed     int64                  `protobuf:"varint,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`                     // the last entry that the reader knows to be confirmed; nothing beyond is served
 	MaxEntries    uint32                 `protobuf:"varint,5,opt,name=max_entries,json=maxEntries,proto3" json:"max_entries,omitempty"` // at least 1
 	MaxBytes      uint32                 `protobuf:"varint,6,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`       // payload bytes; the first entry is always served
+	WaitMillis    uint32                 `protobuf:"varint,7,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"` // how long a replica that has not applied the first entry may wait for it; older builds do not wait
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -476,6 +477,13 @@ func (x *ReadRequest) GetMaxEntries() uint32 {
 func (x *ReadRequest) GetMaxBytes() uint32 {
 	if x != nil {
 		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *ReadRequest) GetWaitMillis() uint32 {
+	if x != nil {
+		return x.WaitMillis
 	}
 	return 0
 }
@@ -3383,7 +3391,7 @@ const file_bookie_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x18\n" +
 	"\acommand\x18\x02 \x01(\fR\acommand\"D\n" +
 	"\x0fExecuteResponse\x121\n" +
-	"\x06result\x18\x01 \x01(\v2\x19.geminga.bookie.v1.ResultR\x06result\"\xad\x01\n" +
+	"\x06result\x18\x01 \x01(\v2\x19.geminga.bookie.v1.ResultR\x06result\"\xce\x01\n" +
 	"\vReadRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06ledger\x18\x02 \x01(\x04R\x06ledger\x12\x14\n" +
@@ -3391,7 +3399,9 @@ const file_bookie_proto_rawDesc = "" +
 	"\tconfirmed\x18\x04 \x01(\x03R\tconfirmed\x12\x1f\n" +
 	"\vmax_entries\x18\x05 \x01(\rR\n" +
 	"maxEntries\x12\x1b\n" +
-	"\tmax_bytes\x18\x06 \x01(\rR\bmaxBytes\"\x87\x01\n" +
+	"\tmax_bytes\x18\x06 \x01(\rR\bmaxBytes\x12\x1f\n" +
+	"\vwait_millis\x18\a \x01(\rR\n" +
+	"waitMillis\"\x87\x01\n" +
 	"\fReadResponse\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +

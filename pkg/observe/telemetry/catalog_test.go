@@ -27,6 +27,7 @@ import (
 	"geminga/pkg/frontend/schemaregistry"
 	"geminga/pkg/frontend/websocket"
 	"geminga/pkg/observe/series"
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/schemas/schema"
 	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/security/certs"
@@ -144,7 +145,10 @@ type catalogSection struct {
 func catalog(t *testing.T) []catalogSection {
 	var address string
 	ofBookie := instrumentsOf(t, func(p *sdk.MeterProvider) { address = openBookie(t, p) })
+	ofBookie = slices.DeleteFunc(ofBookie, func(f series.Family) bool { return f.Name == "geminga.traffic.bytes" })
 	ofBoth := instrumentsOf(t, func(p *sdk.MeterProvider) {
+		_, err := traffic.NewMeter("", p, traffic.OfBrokers()...)
+		succeeds(t, err)
 		c, err := cluster.Open(cluster.Options{Name: "b", Role: cluster.Broker, Cluster: "c", Bind: "127.0.0.1:0", MeterProvider: p})
 		succeeds(t, err)
 		t.Cleanup(func() { c.Close() })

@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/storage/bookie/datadir"
 	"geminga/pkg/storage/bookie/fault"
 	"geminga/pkg/storage/bookie/metagroup"
@@ -136,6 +137,10 @@ func (b *Bookie) open() error {
 	b.conns = peers.NewConns(o.Dial)
 	b.links = peers.NewLinks(b.self, b.book, b.conns, b.log)
 	b.links.Full, b.links.Calls = b.readOnly.DiskFull.Load, b.metrics.RaftCalls
+	b.links.Traffic, err = traffic.NewMeter(o.Rack, o.MeterProvider, traffic.Replicate)
+	if err != nil {
+		return err
+	}
 	b.links.DetectCrashes(b.ctx, o.Raft.RefusedAfter, b.work.Go, b.replaceLeader)
 	b.client = peers.NewMetaClient(b.self, cluster.Metadata, b.book, b.conns)
 	b.journal, err = b.openJournal()

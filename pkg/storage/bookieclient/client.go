@@ -49,6 +49,9 @@ func Open(opts Options) (*Client, error) {
 	c.life.Go(c.discovery.run)
 	c.life.Go(c.watchTopology)
 	c.life.Go(c.streams.watch)
+	if opts.Rack != "" {
+		c.life.Go(c.returnToRack)
+	}
 	c.life.Go((&relays{env: &c.env, paths: map[string]*path{}}).run)
 	return c, nil
 }

@@ -50,6 +50,7 @@ func (t *topology) applyBookie(name string, record []byte) error {
 	if err := json.Unmarshal(record, &info); err != nil {
 		return err
 	}
+	t.setRack(id, info.Rack)
 	t.setBookie(id, info.Address)
 	t.setInstance(info)
 	return nil

@@ -5,7 +5,7 @@
 //	      │                       │  flight  sent, not answered: resent after a failure
 //	      └──── Waiter ◄──────────┴── AppendResponse ◄───────────────────┘
 //	              Create, Fence, Close, Delete ── in batches, to the leader, hints followed ──►
-//	              Read ── any replica, the next one after a failure; short ones of a burst together, long ones on a readlane ──►
+//	              Read ── any replica, first the one in this rack; short ones of a burst together, long ones on a readlane ──►
 //	              Get, List, Commit (in batches), Watch ── leader of the metadata group ──►
 //
 // Client is the facade. Its parts share an env and each own their state: streams (appends), reader, commandSender and

@@ -68,7 +68,7 @@ func (ss *streams) spreadIfCrowded(s *stream, now time.Time) {
 	var leaving []ledger.Mover
 	if max(rate, v.groups[s.group].rate) >= crowdedRate {
 		ss.spreadUntil.Store(now.Add(crowdedFor).UnixNano())
-		leaving = s.leavingLocked(len(v.groups[s.group].twins))
+		leaving = s.leavingLocked(ss.alternatives(v, s.group))
 	}
 	s.mu.Unlock()
 	for _, w := range leaving {

@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"geminga/pkg/observe/tracing"
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/clusteruuid"
 	"geminga/rpc/bookiepb"
@@ -26,6 +27,10 @@ type Options struct {
 	ClusterID string
 	// UUID is checked by the bookies too. The client pins it; it is an option so that the rest of a broker can share it.
 	UUID *clusteruuid.Pin
+
+	// Rack is that of this process. Appends and reads stay in it as far as possible; see racks.go.
+	Rack    string
+	Traffic *traffic.Meter // may be nil
 
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider

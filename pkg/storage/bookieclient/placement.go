@@ -31,14 +31,15 @@ type choice struct {
 	health   health
 	avoid    int
 	fragile  int
+	far      int
 	busy     int
 	open     int64
 	twin     int
 	tieBreak int
 }
 
-// place ranks the groups for a new ledger: by health, not being avoid, surviving the loss of a bookie, append rate, this
-// client's open ledgers, its place among its twins (gather.go), and last by ledger id.
+// place ranks the groups for a new ledger: by health, not being avoid, surviving the loss of a bookie, being led in this
+// client's rack, append rate, this client's open ledgers, its place among its twins (gather.go), and last by ledger id.
 func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 	v := c.topology.current()
 	now := time.Now()
@@ -64,14 +65,17 @@ func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 		if group == avoid {
 			ch.avoid = 1
 		}
+		if !c.leadsNear(v, group) {
+			ch.far = 1
+		}
 		if c.gathers(now) {
 			c.gather(v, &ch)
 		}
 		choices = append(choices, ch)
 	}
 	slices.SortFunc(choices, func(a, b choice) int {
-		return cmp.Or(cmp.Compare(a.health, b.health), a.avoid-b.avoid, a.fragile-b.fragile, a.busy-b.busy, cmp.Compare(a.open, b.open),
-			a.twin-b.twin, a.tieBreak-b.tieBreak)
+		return cmp.Or(cmp.Compare(a.health, b.health), a.avoid-b.avoid, a.fragile-b.fragile, a.far-b.far, a.busy-b.busy,
+			cmp.Compare(a.open, b.open), a.twin-b.twin, a.tieBreak-b.tieBreak)
 	})
 	groups := make([]ledger.GroupID, len(choices))
 	for i, ch := range choices {

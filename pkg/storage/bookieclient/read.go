@@ -8,6 +8,7 @@ import (
 	"math"
 	"time"
 
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/storage/bookierpc"
 	"geminga/pkg/storage/ledger"
 	"geminga/rpc/bookiepb"
@@ -47,6 +48,7 @@ type readState struct {
 	max       ledger.Limits
 	entries   []ledger.Entry
 
+	waits      bool // the bookie may take catchUpWait to apply the first entry
 	attempts   int
 	turn       uint64 // round-robin position
 	leader     string // hint from the last answer
@@ -65,6 +67,10 @@ func (rd *reader) read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledg
 	r.max.Bytes = clamp(r.max.Bytes)
 	var last error
 	began := rd.opts.Tracer.Now()
+	if address := rd.readNear(ctx, r); len(r.entries) > 0 {
+		rd.markRead(r, address, began)
+		return r.entries, nil
+	}
 	for attempt := 0; rd.pause(ctx, attempt); attempt++ {
 		address := r.pick(rd.topology.replicas(ref.Group), &rd.penalties)
 		err := rd.readFrom(ctx, address, r)
@@ -85,6 +91,22 @@ func (rd *reader) read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledg
 		return nil, fmt.Errorf("%w: entry %d of %v: %w", ledger.ErrUnreadable, first, ref, last)
 	}
 	return nil, fmt.Errorf("%w: read of entry %d of %v: %w", ledger.ErrUnknown, first, ref, last)
+}
+
+// readNear tries the replica in the client's rack, if there is one, and returns its address. It reports no error: the attempts
+// at all replicas that follow decide.
+func (rd *reader) readNear(ctx context.Context, r *readState) (address string) {
+	address = rd.nearReplica(r.ref.Group, r.turn)
+	if address == "" || rd.penalties.has(address) || !errors.Is(rd.readFrom(ctx, address, r), ledger.ErrBehind) {
+		return address
+	}
+	began := time.Now()
+	r.waits = true
+	if err := rd.readFrom(ctx, address, r); errors.Is(err, ledger.ErrBehind) {
+		rd.penalties.failed(address, time.Since(began)) // it is catching up, and each read would wait for it in vain
+	}
+	r.waits = false
+	return address
 }
 
 func clamp(n int) int { return min(max(n, 1), math.MaxInt32) }
@@ -132,18 +154,18 @@ func (rd *reader) readFrom(ctx context.Context, address string, r *readState) er
 		rd.penalties.failed(address, time.Since(began))
 		return err
 	}
-	done, err := rd.conns.acquireRead(ctx, address)
-	if err != nil {
-		return err
+	if !r.waits { // a read that waits would keep a slot from those that have something to read
+		done, err := rd.conns.acquireRead(ctx, address)
+		if err != nil {
+			return err
+		}
+		defer done()
 	}
-	defer done()
+	defer func() { rd.countTraffic(traffic.Read, address, framedBytes(r.entries)) }()
 	began = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, rd.opts.TryTimeout)
 	defer cancel()
-	req := &bookiepb.ReadRequest{
-		Group: uint32(r.ref.Group), Ledger: uint64(r.ref.ID), First: int64(r.next), Confirmed: int64(r.confirmed),
-		MaxEntries: uint32(r.max.Entries), MaxBytes: uint32(r.max.Bytes),
-	}
+	req := r.request()
 	if to, ok := rd.conns.laneTarget(address); ok && r.isLong() {
 		result, err := rd.conns.readLanes.Read(ctx, to, req, r.take)
 		if err == nil {
@@ -176,8 +198,28 @@ func (rd *reader) readFrom(ctx context.Context, address string, r *readState) er
 	}
 }
 
+func (r *readState) request() *bookiepb.ReadRequest {
+	req := &bookiepb.ReadRequest{
+		Group: uint32(r.ref.Group), Ledger: uint64(r.ref.ID), First: int64(r.next), Confirmed: int64(r.confirmed),
+		MaxEntries: uint32(r.max.Entries), MaxBytes: uint32(r.max.Bytes),
+	}
+	if r.waits {
+		req.WaitMillis = uint32(catchUpWait.Milliseconds())
+	}
+	return req
+}
+
+func framedBytes(entries []ledger.Entry) (n int) {
+	for i := range entries {
+		n += ledger.FramedLen(len(entries[i].Payload.Data))
+	}
+	return n
+}
+
 // isLong reports that the read may be worth a connection of its own.
-func (r *readState) isLong() bool { return r.confirmed-r.next >= shortReadEntries && r.max.Entries > 1 }
+func (r *readState) isLong() bool {
+	return r.confirmed-r.next >= shortReadEntries && r.max.Entries > 1 && !r.waits
+}
 
 func (r *readState) end(address string, result *bookiepb.Result) error {
 	r.leader = result.Leader

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/storage/bookierpc"
 	"geminga/pkg/storage/ledger"
 	"geminga/rpc/bookiepb"
@@ -163,6 +164,7 @@ func (s *stream) send(se *session, rpc bookiepb.AppendClient) {
 		s.startSpans(se)
 		s.unpin()
 		s.env.metrics.sent(&s.batch)
+		s.env.countTraffic(traffic.Append, se.address, s.batch.bytes)
 		if err := rpc.SendMsg(&s.body); err != nil {
 			s.body.Discard() // when gRPC gave up before it marshalled
 			s.awaitReason(se)

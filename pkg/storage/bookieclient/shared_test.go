@@ -110,7 +110,7 @@ func checkSharedCalls(t *testing.T, c *Client) {
 	}
 	keys := checkShortReads(t, c)[1:]
 	for ctx.Err() == nil { // a starved machine may have an election, or end the request after its first read
-		answers := c.shortReads.ask(c.topology.pick(keys[0].ref.Group, 0), keys)
+		answers := c.shortReads.ask(c.topology.pick(keys[0].ref.Group, 0), keys, 0)
 		if len(answers) == len(keys) && answers[len(keys)-1].Count > 0 {
 			t.Fatal("the size of an answer has no bound")
 		}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/storage/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -20,8 +21,8 @@ const (
 )
 
 // shortReads lets the reads of a burst share requests: after a change of owner, each topic and each cursor reads a few entries.
-// A shared request is one try at the group's leader. A read that it leaves without entries starts again by itself, and so learns
-// why.
+// A shared request is one try at the replica in the client's rack, or else at the group's leader. A read that it leaves without
+// entries starts again by itself, and so learns why.
 type shortReads struct {
 	reader  *reader
 	queues  *callQueues
@@ -52,8 +53,11 @@ func (s *shortReads) add(key readKey) bool {
 func (s *shortReads) send(group ledger.GroupID, keys []readKey, ended func()) {
 	rd := s.reader
 	s.queues.add(callRead, group, func() {
-		address, began := rd.topology.pick(group, 0), rd.opts.Tracer.Now()
-		answers := s.ask(address, keys)
+		address, wait, began := rd.nearReplica(group, 0), catchUpWait, rd.opts.Tracer.Now()
+		if address == "" || rd.penalties.has(address) {
+			address, wait = rd.topology.pick(group, 0), 0
+		}
+		answers := s.ask(address, keys, wait)
 		ended()
 		s.batched.Add(-int64(len(keys)))
 		for i, key := range keys {
@@ -66,6 +70,7 @@ func (s *shortReads) send(group ledger.GroupID, keys []readKey, ended func()) {
 				continue
 			}
 			rd.markRead(r, address, began)
+			rd.countTraffic(traffic.Read, address, framedBytes(r.entries))
 			rd.metrics.read()
 			rd.shared.answer(key, r.entries, nil)
 		}
@@ -87,7 +92,7 @@ func entriesOf(answer *bookiepb.ReadResponse, key readKey) (entries []ledger.Ent
 }
 
 // ask returns answers to the first reads; none after a failure, or from a bookie of an older build.
-func (s *shortReads) ask(address string, keys []readKey) []*bookiepb.ReadResponse {
+func (s *shortReads) ask(address string, keys []readKey, wait time.Duration) []*bookiepb.ReadResponse {
 	rd := s.reader
 	if rd.penalties.has(address) {
 		return nil
@@ -96,7 +101,7 @@ func (s *shortReads) ask(address string, keys []readKey) []*bookiepb.ReadRespons
 	for i, k := range keys {
 		req.Reads[i] = &bookiepb.ReadRequest{
 			Group: uint32(k.ref.Group), Ledger: uint64(k.ref.ID), First: int64(k.first), Confirmed: int64(k.confirmed),
-			MaxEntries: uint32(clamp(k.max.Entries)), MaxBytes: uint32(clamp(k.max.Bytes)),
+			MaxEntries: uint32(clamp(k.max.Entries)), MaxBytes: uint32(clamp(k.max.Bytes)), WaitMillis: uint32(wait.Milliseconds()),
 		}
 	}
 	ctx, cancel := context.WithTimeout(rd.ctx, rd.opts.TryTimeout)

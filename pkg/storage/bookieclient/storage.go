@@ -32,6 +32,7 @@ type Storage struct {
 type BookieState struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
+	Rack    string `json:"rack,omitempty"`
 	State   State  `json:"state"`
 
 	// These are zero while it is silent.
@@ -88,7 +89,7 @@ func (t *topology) storage() Storage {
 		s.Groups = append(s.Groups, group(id))
 	}
 	for _, id := range slices.Sorted(maps.Keys(states)) {
-		s.Bookies = append(s.Bookies, BookieState{ID: id, Address: addresses[id], State: states[id]})
+		s.Bookies = append(s.Bookies, BookieState{ID: id, Address: addresses[id], Rack: t.racks[id], State: states[id]})
 	}
 	s.addFigures(slices.Collect(maps.Values(t.statuses)))
 	return s

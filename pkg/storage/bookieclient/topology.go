@@ -22,6 +22,7 @@ type topology struct {
 	mu        sync.Mutex
 	gossiped  []string                              // addresses, see Client.SetGossipAddresses
 	bookies   map[string]string                     // id → address, from metadata
+	racks     map[string]string                     // id → rack, from metadata
 	instances map[string]string                     // address → registered instance, in the form of InstanceHeader
 	groups    map[ledger.GroupID]metadata.GroupInfo // from metadata
 	statuses  map[string]statusReport               // by address asked
@@ -37,7 +38,8 @@ type statusReport struct {
 
 // view is an immutable snapshot of the topology.
 type view struct {
-	addresses []string // of all bookies, sorted
+	addresses []string          // of all bookies, sorted
+	racks     map[string]string // by address
 	groups    map[ledger.GroupID]groupView
 	ids       []ledger.GroupID // of the groups that hold ledgers, sorted
 }
@@ -47,6 +49,7 @@ type groupView struct {
 	twins    []ledger.GroupID // the groups with the same replicas, itself included, by id
 	fragile  int              // 1 if it would not survive the loss of a bookie
 	readyAt  time.Time        // time of the latest status of a ready leader, or zero
+	leader   string           // its address
 	heard    bool             // a replica has reported recently
 	rate     uint64           // bytes appended per second
 	readOnly bool             // the leader is read-only, or its quorum is full
@@ -55,8 +58,8 @@ type groupView struct {
 func newTopology(seeds []string, interval time.Duration) *topology {
 	t := &topology{
 		seeds: slices.Clone(seeds), statusTTL: 3 * interval,
-		bookies: map[string]string{}, instances: map[string]string{}, groups: map[ledger.GroupID]metadata.GroupInfo{},
-		statuses: map[string]statusReport{}, leaders: map[ledger.GroupID]string{},
+		bookies: map[string]string{}, racks: map[string]string{}, instances: map[string]string{},
+		groups: map[ledger.GroupID]metadata.GroupInfo{}, statuses: map[string]statusReport{}, leaders: map[ledger.GroupID]string{},
 	}
 	t.rebuildLocked(time.Now())
 	return t
@@ -74,6 +77,13 @@ func (t *topology) setBookie(id, address string) {
 		t.bookies[id] = address
 	}
 	t.rebuildLocked(time.Now())
+}
+
+// setRack takes effect with the next setBookie.
+func (t *topology) setRack(id, rack string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.racks[id] = rack
 }
 
 func (t *topology) setInstance(info metadata.BookieInfo) {
@@ -185,6 +195,14 @@ func (t *topology) addressesLocked() map[string]string {
 	return addresses
 }
 
+func (t *topology) racksLocked(addresses map[string]string) map[string]string {
+	racks := make(map[string]string, len(addresses))
+	for id, address := range addresses {
+		racks[address] = t.racks[id]
+	}
+	return racks
+}
+
 func (t *topology) rebuildLocked(now time.Time) {
 	addresses := t.addressesLocked()
 	members := map[ledger.GroupID]map[string]bool{}
@@ -201,7 +219,7 @@ func (t *topology) rebuildLocked(now time.Time) {
 	for id, info := range t.groups {
 		join(id, info.Members())
 	}
-	next := &view{groups: map[ledger.GroupID]groupView{}}
+	next := &view{groups: map[ledger.GroupID]groupView{}, racks: t.racksLocked(addresses)}
 	reported := map[ledger.GroupID]groupView{}
 	for _, r := range t.statuses {
 		for _, g := range allGroups(r.status) {
@@ -216,6 +234,7 @@ func (t *topology) rebuildLocked(now time.Time) {
 			v.heard = true
 			if g.Ready && r.at.After(v.readyAt) {
 				v.readyAt, v.rate, v.readOnly = r.at, g.AppendRate, r.status.ReadOnly || g.ReadOnly
+				v.leader = addresses[r.status.BookieId]
 			}
 			reported[id] = v
 		}

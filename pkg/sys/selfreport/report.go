@@ -40,6 +40,9 @@ type Daemon struct {
 	GossipEncrypted bool          `json:"gossipEncrypted"`
 	Certificates    []Certificate `json:"certificates"`
 
+	Rack    string        `json:"rack,omitempty"`    // of a broker; see also Storage
+	Traffic []TrafficRate `json:"traffic,omitempty"` // of a broker, lately
+
 	Storage Storage `json:"storage,omitzero"`
 	Clients Clients `json:"clients,omitzero"`
 	// Stores are the names of a broker's object stores. FailingStores has the errors of those that it cannot use.
@@ -49,6 +52,13 @@ type Daemon struct {
 	// These are large, and given only on request.
 	Metrics    string `json:"metrics,omitempty"`
 	Goroutines string `json:"goroutines,omitempty"`
+}
+
+// TrafficRate is the traffic on one hop, in the terms of package traffic.
+type TrafficRate struct {
+	Hop            string  `json:"hop"`
+	PeerRack       string  `json:"peerRack"`
+	BytesPerSecond float64 `json:"bytesPerSecond"`
 }
 
 // Certificate is one that a daemon presents, or a CA that it trusts.
@@ -109,6 +119,8 @@ type Namespace struct {
 	Unlimited Sample `json:"unlimited"`
 	// Unkept are those that have neither a subscription nor a policy that keeps messages.
 	Unkept Sample `json:"unkept"`
+	// PreferredRacks are those of the namespace's policy.
+	PreferredRacks []string `json:"preferredRacks,omitempty"`
 	// ShareGroups are the first of those that keep records beyond the retention, or cannot write their dead letters.
 	ShareGroups []ShareGroup `json:"shareGroups,omitempty"`
 }

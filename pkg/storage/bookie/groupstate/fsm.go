@@ -34,6 +34,7 @@ type FSM struct {
 	index      *runindex.Index
 	generation int           // counts restores and rebuilds of the index
 	waiters    []stateWaiter // see At
+	nextApply  chan struct{} // nil: nobody waits; see NextApply
 }
 
 var _ raft.BatchingFSM = (*FSM)(nil)
@@ -85,7 +86,21 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 		f.logged.Store(log.Index)
 	}
 	f.reachedLocked(f.applied.Load())
+	if f.nextApply != nil {
+		close(f.nextApply)
+		f.nextApply = nil
+	}
 	return out
+}
+
+// NextApply returns a channel that is closed when more of the log has been applied.
+func (f *FSM) NextApply() <-chan struct{} {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.nextApply == nil {
+		f.nextApply = make(chan struct{})
+	}
+	return f.nextApply
 }
 
 func (f *FSM) applyLocked(log *raft.Log) []ledger.Result {

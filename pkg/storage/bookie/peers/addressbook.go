@@ -63,6 +63,13 @@ func (a *AddressBook) addressLocked(id string) string {
 	return cmp.Or(a.found[id], a.peers[id].Address)
 }
 
+// Rack returns the rack that a bookie has registered, or "".
+func (a *AddressBook) Rack(id string) string {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	return a.peers[id].Rack
+}
+
 // Moved overrides a bookie's address until its next registration, and reports whether it changed.
 func (a *AddressBook) Moved(id, address string) bool {
 	a.mu.Lock()

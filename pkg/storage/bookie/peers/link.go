@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/storage/bookie/datadir"
 	"geminga/pkg/storage/bookie/fault"
 	"geminga/pkg/sys/jobs"
@@ -30,6 +31,7 @@ type Links struct {
 	Refused logLimiter // limits the log lines about refused peers
 	Disks   DiskReports
 	Calls   *atomic.Int64     // counts those that are sent
+	Traffic *traffic.Meter    // may be nil
 	Full    func() bool       // reports whether this bookie's disk is nearly full
 	Lost    func(peer string) // called when an established connection breaks; must not block
 
@@ -49,11 +51,21 @@ type Lane struct {
 
 // LaneFor chooses the connection for a call.
 func LaneFor(peer string, req *bookiepb.RaftRequest) Lane {
-	size := 0
+	return Lane{peer, entryBytes(req) >= BulkMessage}
+}
+
+func entryBytes(req *bookiepb.RaftRequest) (size int) {
 	for _, e := range req.GetAppendEntries().GetEntries() {
 		size += len(e.GetData()) + len(e.GetExtensions())
 	}
-	return Lane{peer, size >= BulkMessage}
+	return size
+}
+
+// CountReplicated counts bytes of entries that were sent to a peer or fetched from it.
+func (ls *Links) CountReplicated(peer string, bytes int) {
+	if bytes > 0 {
+		ls.Traffic.Add(traffic.Replicate, ls.Book.Rack(peer), bytes)
+	}
 }
 
 // NewLinks returns links that connect at first use.
@@ -279,6 +291,7 @@ func (l *link) put(lane *bookiepb.Lane, c *linkCall) {
 	}
 	l.remember(c)
 	l.owner.Calls.Add(1)
+	l.owner.CountReplicated(l.peer, entryBytes(c.req))
 	if err := lane.PutRequest(c.req); err != nil {
 		l.answer(c.req.Id, &bookiepb.RaftResponse{Error: err.Error()})
 	}

@@ -150,6 +150,7 @@ func (f *fetcher) fetchAndStore(
 	f.missing.Add(-int64(len(stored)))
 	f.Metrics.FetchedRecords.Add(len(stored))
 	f.Metrics.FetchedBytes.Add(bytes)
+	f.Node.Transport.Links.CountReplicated(peer, bytes)
 	return stored, got.applied, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -13,6 +14,7 @@ import (
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/readlane"
+	"geminga/pkg/sys/jobs"
 	"geminga/pkg/sys/sharedbuf"
 	"geminga/rpc/bookiepb"
 )
@@ -24,6 +26,8 @@ const (
 	readGap = 32 << 10
 	// A request for fewer entries or bytes than these may be one of many within a record, which the page cache then serves.
 	bulkEntries, bulkBytes = 32, 256 << 10
+	// maxReadWait bounds ReadRequest.WaitMillis.
+	maxReadWait = time.Second
 )
 
 // errNoRoom ends a read before a run of large entries, which it would fetch from the disk only to find that they exceed its
@@ -71,6 +75,9 @@ func (s *LedgerService) ServeRead(ctx context.Context, req *bookiepb.ReadRequest
 		err := fmt.Errorf("%w: read of %d entries from %d, confirmed %d", ledger.ErrBadCommand, r.entries, r.next, r.confirmed)
 		return send(&bookiepb.ReadBody{Result: fault.Failure(err, "")})
 	}
+	if wait := time.Duration(req.GetWaitMillis()) * time.Millisecond; wait > 0 {
+		r.awaitFirst(ctx, min(wait, maxReadWait))
+	}
 	answer := readAnswer{send: send, next: r.next}
 	readlane.BeginBulk()
 	defer readlane.EndBulk()
@@ -82,6 +89,18 @@ func (s *LedgerService) ServeRead(ctx context.Context, req *bookiepb.ReadRequest
 		return answer.err
 	}
 	return send(&bookiepb.ReadBody{Result: r.result(err)})
+}
+
+// awaitFirst waits until the replica has applied the first entry, or can tell that there will be none.
+func (r *reading) awaitFirst(ctx context.Context, wait time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for {
+		applied := r.group.FSM.NextApply()
+		if state, ok := r.group.FSM.State(r.id); ok && (state.Last >= r.next || state.Closed) || !jobs.Receive(ctx, applied) {
+			return
+		}
+	}
 }
 
 // run sends chunks up to the limits. It drops an error after the first entry; the client's next read meets it again.
