@@ -402,6 +402,9 @@ measure.registry: build ## publishing with one schema in the registry, and with 
 measure.share: build ## rate and CPU time of a share group beside Kafka's; needs Maven and Java 21
 	$(INTEGRATION) -timeout 60m -v -run '^TestShareRate$$' ./kafka -bin ../../$(BIN) -share.records 3000000 $(BENCH)
 
+measure.crossings: build ## how often a byte crosses zones, by the counters of the sockets; needs ss
+	$(INTEGRATION) -timeout 20m -v -run '^TestCrossings$$' ./kafka -bin ../../$(BIN) -crossings.for 20s $(BENCH)
+
 measure.keyshared: build ## rate and CPU time of Key_Shared on Kafka's batches; BENCH='-keyshared.other DIR' takes turns with another build
 	$(INTEGRATION) -timeout 60m -v -run '^TestKeySharedRate$$' ./kafka -bin ../../$(BIN) -keyshared.records 1000000 $(BENCH)
 

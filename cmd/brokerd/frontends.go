@@ -21,7 +21,7 @@ func (s *server) frontends(o pulsar.Options) []broker.Frontend {
 	k.Topics = func(core *broker.Core) kafka.TopicAdmin {
 		return admin.NewTopicAdmin(core, s.peers, s.conf.CallsByTLS())
 	}
-	k.Quorum = s.client.Quorum
+	k.Quorum, k.Peers = s.client.Quorum, s.peers
 	s.kafka = kafka.New(k)
 	return append(all, s.kafka)
 }

@@ -15,6 +15,7 @@ func (s *server) report(details bool) *selfreport.Daemon {
 	values, _ := s.broker.Settings.RuntimeSettings() // a daemon always has them
 	d := daemon.NewReport(s.tele, values, details)
 	d.UnknownSettings, d.OpenFiles = s.unknownSettings, openFiles()
+	d.Rack, d.Traffic = s.conf.Options.Rack, s.traffic.Recent()
 	d.Certificates = append(s.serverCerts.Describe(), s.peerCerts.Describe()...)
 	rules, anonymous := s.broker.Catalog.Rules(), s.conf.Authentication.Options.AnonymousRole
 	isAnonymous := func(role string) bool { return strings.TrimSpace(role) == anonymous }

@@ -24,6 +24,7 @@ import (
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/observe/telemetry"
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/certs"
 	"geminga/pkg/security/mtls"
@@ -39,6 +40,7 @@ type server struct {
 	conf    *brokerconf.Config
 	log     *slog.Logger
 	tele    *telemetry.Telemetry
+	traffic *traffic.Meter
 	bookies []*bookie.Bookie // standalone only
 	client  *bookieclient.Client
 	broker  *broker.Server
@@ -134,9 +136,13 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	s.members.CheckForStrangers(s.peers.Transport, s.conf.CallsByTLS(), s.log)
 	s.peers.Transport = s.members.Transport(s.peers.Transport)
 	s.addCredentials(s.members.Brokers)
+	s.traffic, err = traffic.NewMeter(s.conf.Options.Rack, s.tele.MeterProvider(), traffic.OfBrokers()...)
+	if err != nil {
+		return err
+	}
 	s.client, err = bookieclient.Open(bookieclient.Options{
 		Bookies: bookies, ClusterID: s.conf.BookieCluster, UUID: &s.uuid, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
-		Tracer: s.tele.Tracer(), Dial: s.dialBookie, Embedded: s.embedded(), Gather: true,
+		Tracer: s.tele.Tracer(), Dial: s.dialBookie, Embedded: s.embedded(), Gather: true, Rack: s.conf.Options.Rack, Traffic: s.traffic,
 	})
 	if err != nil {
 		return err
@@ -160,7 +166,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 		o.Schemas.Registry.OlderBrokers = s.members.WithoutContexts
 		o.Scalable.Peers, o.Scalable.OlderBrokers = s.peers, s.members.WithoutSegments
 	}
-	o.Logger, o.MeterProvider = s.log, s.tele.MeterProvider()
+	o.Logger, o.MeterProvider, o.Traffic = s.log, s.tele.MeterProvider(), s.traffic
 	o.Tracer, o.Version = s.tele.Tracer(), version.ThisBuild().Version
 	if files, asked := openFiles(), o.Limits.Connections; connectionLimit(files, asked) != asked {
 		o.Limits.Connections = connectionLimit(files, asked)
@@ -191,6 +197,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	s.log.With("cluster", s.conf.Cluster).Info("brokerd listens", s.portsForLog()...)
 	ctx, s.stopBackground = context.WithCancel(ctx)
 	s.background.Go(func() { s.join(ctx, bookies) })
+	s.background.Go(func() { s.traffic.Run(ctx) })
 	return nil
 }
 

@@ -84,6 +84,7 @@ func (s *Server) assemble() (err error) {
 	s.Sweeper = sweep.New(s.log, s.Metadata, s.Catalog, s.Owners, s.Topics)
 	s.Balancer = balancer.New(balancer.Options{
 		Load: o.Load, ID: o.ID, Incarnation: o.Incarnation, InternalListener: o.InternalListener, Cores: o.Cores, Logger: s.log,
+		Rack: o.Rack, PreferredRacks: s.Catalog.Policies.PreferredRacks,
 		BufferUsage: func() float64 {
 			return max(0, float64(s.Ingress.Group.RootBytes())/float64(o.Admission.MaxDirectMemory))
 		},
@@ -193,7 +194,7 @@ func (s *Server) servingOptions() serving.Options {
 		Compaction: o.Compaction, Ledger: o.Ledger, Cache: o.Cache, BacklogCache: o.BacklogCache,
 		Bookies: s.Bookies, Logger: s.log, MeterProvider: o.MeterProvider,
 		Stores: s.Stores, Paused: s.gate.Paused,
-		MaxMessageSize: o.MaxMessageSize,
+		MaxMessageSize: o.MaxMessageSize, Rack: o.Rack, Traffic: o.Traffic,
 
 		Verify:           verify,
 		KnowsAllSettings: s.Settings.synced,

@@ -37,6 +37,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/observe/tracing"
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/ledger"
@@ -121,6 +122,7 @@ type Options struct {
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
 	Tracer        *tracing.Tracer // nil: no traces
+	Traffic       *traffic.Meter  // may be nil
 }
 
 // EnsureDefaults fills in what is not set.

@@ -6,6 +6,7 @@
 //
 //   - Each reader gets every record that no rule of the operator has removed, in order and unchanged.
 //   - No reader gets a record of a transaction that is open or aborted.
+//   - A broker in another rack finds the same batches in the bookies and stores as the owner has named to it.
 //   - A reader with a schema decodes the value that was sent, or is told that it cannot.
 //   - An offset never names two records, and a record never has two offsets.
 //   - A share group gives up a record on which its workers fail, and no other. Its dead-letter topic then has the record.
@@ -22,6 +23,7 @@
 //	imports_test.go  topics that have been moved from a Kafka
 //	schemas_test.go  values whose schema both protocols share
 //	kafka_test.go    Kafka's producers and consumers
+//	nearby_test.go   consumers that read through a broker in another rack
 //	share_test.go    Kafka's share groups
 //	workers_test.go  those whose workers fail on some records
 //	pulsar_test.go   Pulsar's

@@ -242,6 +242,9 @@ func (w *world) fetchToEnd(c *kafkatest.Client, p *partition, offset int64) (got
 		case offset >= answer.LastStableOffset:
 			return got
 		default:
+			if (int64(w.serial)+offset)%2 == 0 {
+				w.readNearby(p, asked, &answer)
+			}
 			got, offset = w.appendRecords(got, &answer, offset)
 		}
 	}

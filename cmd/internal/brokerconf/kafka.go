@@ -39,7 +39,8 @@ func (k *kafkaSettings) register(s *settings.Set) {
 	s.String(&k.tenant, "kafkaTenant", "public", "tenant of the topics that Kafka's clients name without one")
 	s.String(&k.namespace, "kafkaNamespace", "default", "their namespace")
 	s.Int(&k.replicationFactor, "kafkaDefaultReplicationFactor", 1, settings.Range{Min: 1, Max: topicconfig.MaxReplicationFactor},
-		"the factor that Kafka's clients are shown for a topic that was given none; the bookies decide the real one").In("replicas")
+		"the factor that Kafka's clients are shown for a topic that was given none, or the number of the brokers' racks if that is "+
+			"more; the bookies decide the real one").In("replicas")
 	k.registerGroups(s)
 }
 

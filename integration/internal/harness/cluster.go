@@ -25,6 +25,8 @@ type Options struct {
 	// BookieSets and BrokerSets are name=value settings for every process of a kind.
 	BookieSets []string
 	BrokerSets []string
+	// Racks are given in turn to the bookies, and again to the brokers.
+	Racks []string
 	// Env are NAME=value variables for every process.
 	Env []string
 	// Secure gives a cluster the secrets and settings of make cluster SECURE=1.
@@ -162,7 +164,7 @@ func (c *Cluster) bookie(bin string, a bookieAddrs, gossip []string) *Proc {
 		"httpServerPort=" + port(a.http),
 	})
 	return c.secureBookie(&Proc{
-		Name: a.id, Env: c.opts.Env, Args: withSets(args, c.opts.BookieSets), HTTP: a.http,
+		Name: a.id, Env: c.opts.Env, Args: withSets(c.opts.withRack(args, len(c.Bookies)), c.opts.BookieSets), HTTP: a.http,
 		Log: filepath.Join(c.opts.Dir, a.id+".log"), GRPC: a.service,
 	})
 }
@@ -196,10 +198,19 @@ func (c *Cluster) NewBroker(sets ...string) (*Proc, error) {
 		"gossipPort=" + port(addrs[2]),
 		"gossipJoin=" + strings.Join(c.gossip, ","),
 	})
+	args = c.opts.withRack(args, len(c.URLs))
 	c.URLs = append(c.URLs, "pulsar://"+addrs[0])
 	p := &Proc{Name: name, Env: c.opts.Env, Args: withSets(args, sets), HTTP: addrs[1], Log: filepath.Join(c.opts.Dir, name+".log")}
 	c.madeBrokers = append(c.madeBrokers, p)
 	return c.secureBroker(p)
+}
+
+// withRack adds the rack of the bookie or broker with an index.
+func (o *Options) withRack(args []string, index int) []string {
+	if len(o.Racks) == 0 {
+		return args
+	}
+	return withSets(args, []string{"rack=" + o.Racks[index%len(o.Racks)]})
 }
 
 // fixPorts puts the ports that are asked for in place of the free ones.

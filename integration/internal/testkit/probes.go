@@ -70,7 +70,7 @@ func SaysNotReady(ctx context.Context, t *testing.T, p *harness.Proc, reason str
 
 // ScrapeText returns the page /metrics.
 func ScrapeText(t *testing.T, p *harness.Proc) string {
-	resp := Must[*http.Response](t)((&http.Client{Timeout: time.Minute}).Get("http://" + p.HTTP + "/metrics"))
+	resp := Must[*http.Response](t)((&http.Client{Transport: p.Client.Transport, Timeout: time.Minute}).Get("http://" + p.HTTP + "/metrics"))
 	defer resp.Body.Close()
 	return string(Must[[]byte](t)(io.ReadAll(resp.Body)))
 }

@@ -62,14 +62,16 @@ type cluster struct {
 	brokers    []*broker
 	bundles    []*placed
 	mean, band [measures]float64 // the level that all should have, and how far one may be from it
-	moves      int               // bundles that are not with their present owner
+	reports    []Report
+	preferred  map[string][]string // caches PreferredRacks
+	moves      int                 // bundles that are not with their present owner
 }
 
 // minTopics lets a broker be a fraction of a topic from its share.
 const minTopics = 0.9
 
 func newCluster(reports []Report, o Options) *cluster {
-	c := &cluster{Options: o}
+	c := &cluster{Options: o, reports: reports, preferred: map[string][]string{}}
 	var cores float64
 	for i := range reports {
 		r := &reports[i]
@@ -136,7 +138,7 @@ func (c *cluster) safeUsage() float64 { return 0.9 * c.Overloaded }
 // fits reports whether the limits allow one more move, of this bundle to that broker.
 func (c *cluster) fits(p *placed, to *broker) bool {
 	return !above(c.moves+1, c.MaxMoves) && !above(int(to.load[topics])+p.Topics, c.MaxTopics) &&
-		!above(to.usage+c.usageAt(p, to), c.safeUsage())
+		!above(to.usage+c.usageAt(p, to), c.safeUsage()) && c.allows(p.Bundle, to)
 }
 
 // full reports whether a broker should get nothing.

@@ -8,4 +8,5 @@
 //
 // Two measures are evened out, in proportion to the brokers' cores: first traffic, then open topics as far as that leaves
 // the traffic even. CPU and memory only limit what a broker gets, because they do not move with a bundle as traffic does.
+// The preferred racks of a namespace come before both (racks.go).
 package balance

@@ -40,8 +40,9 @@ func Successors(bundles []Bundle, reports []Report, o Options) map[string]string
 		if bundle.Traffic()*float64(len(bundles)) > o.MinTraffic {
 			by = traffic
 		}
-		to := c.brokers[0]
-		for _, b := range c.brokers[1:] {
+		allowed := slices.DeleteFunc(slices.Clone(c.brokers), func(b *broker) bool { return !c.allows(&bundle, b) })
+		to := allowed[0]
+		for _, b := range allowed[1:] {
 			lower := b.level(by)+bundle.size(by)/b.cores < to.level(by)+bundle.size(by)/to.cores
 			if c.full(b) == c.full(to) && lower || c.full(to) && !c.full(b) {
 				to = b

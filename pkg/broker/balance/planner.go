@@ -13,6 +13,7 @@ const (
 	Traffic     Reason = "traffic"
 	Topics      Reason = "topics"
 	Overloaded  Reason = "overloaded"
+	Rack        Reason = "rack"
 	MaxTraffic  Reason = "maxTraffic"
 	MaxTopics   Reason = "maxTopics"
 	MaxSessions Reason = "maxSessions"
@@ -103,6 +104,7 @@ func (p *Planner) oversized(c *cluster) (orders []Order) {
 }
 
 func (c *cluster) shed() (orders []Order) {
+	c.returnToRacks()
 	c.relieve()
 	for m := range measures {
 		for range 2 * len(c.bundles) {

@@ -231,3 +231,62 @@ func BenchmarkPlan(b *testing.B) {
 		m.planner.Plan(reports, m.opts)
 	}
 }
+
+// inRacks gives the brokers the racks of a string, one letter each, and all bundles the preferred racks.
+func inRacks(reports []Report, racks, preferred string) []Report {
+	for i := range reports {
+		reports[i].Rack = racks[i : i+1]
+		for j := range reports[i].Bundles {
+			reports[i].Bundles[j].Racks = preferred
+		}
+	}
+	return reports
+}
+
+func TestPreferredRacks(t *testing.T) {
+	eager := usual
+	eager.ShedHits, eager.SplitHits = 1, 1
+	for _, c := range []struct {
+		name, racks, preferred string
+		loads                  [][]float64
+		want                   string
+	}{
+		{"bundles go there", "xyy", "y", [][]float64{times(4, 100), nil, nil}, "map[b:2 c:2]"},
+		{"they stay, however uneven that is", "xyz", "x", [][]float64{times(30, 100), nil, nil}, "map[]"},
+		{"they are spread over several", "xyz", "x, z", [][]float64{times(30, 100), nil, nil}, "map[c:15]"},
+		{"without a broker there they are spread as usual", "xyz", "w", [][]float64{times(30, 100), nil, nil}, "map[b:10 c:10]"},
+	} {
+		receivers := map[string]int{}
+		for _, order := range new(Planner).Plan(inRacks(fixed(t, c.loads...).reports(), c.racks, c.preferred), eager) {
+			receivers[order.To]++
+		}
+		if got := fmt.Sprint(receivers); got != c.want {
+			t.Errorf("%s: the receivers are %s, want %s", c.name, got, c.want)
+		}
+	}
+	leaving := inRacks(fixed(t, times(6, 100)).reports(), "x", "z")[0].Bundles
+	for key, to := range Successors(leaving, inRacks(fixed(t, nil, nil, times(9, 100)).reports(), "xyz", ""), usual) {
+		if to != "c" {
+			t.Errorf("the successor for %s is %s", key, to)
+		}
+	}
+}
+
+func TestLoadMovesWithinARackFirst(t *testing.T) {
+	eager := usual
+	eager.ShedHits = 1
+	reports := inRacks(fixed(t, times(20, 100), nil, nil, times(20, 100)).reports(), "xyxy", "")
+	owners := map[string]string{}
+	for _, r := range reports {
+		for _, b := range r.Bundles {
+			owners[b.Key] = r.Broker
+		}
+	}
+	moves := map[string]int{}
+	for _, order := range new(Planner).Plan(reports, eager) {
+		moves[owners[order.Bundle]+order.To]++
+	}
+	if got := fmt.Sprint(moves); got != "map[ac:10 db:10]" {
+		t.Errorf("the moves are %s", got)
+	}
+}

@@ -35,12 +35,15 @@ type Bundle struct {
 	Divisible bool    `json:"divisible,omitempty"`
 	Separable float64 `json:"separable,omitempty"` // traffic that a split could take away from its busiest topic
 	Exceeds   Reason  `json:"exceeds,omitempty"`   // a limit that it is above, if a split would help
+	Racks     string  `json:"racks,omitempty"`     // the preferred racks of its namespace; see policy.ParseRacks
+	Misplaced bool    `json:"misplaced,omitempty"` // its owner is in none of them, and another broker is
 }
 
 // Report is the load of a broker.
 type Report struct {
 	Rates
 	Broker  string   `json:"broker"`
+	Rack    string   `json:"rack,omitempty"`
 	Cores   int      `json:"cores"`
 	Topics  int      `json:"topics"`
 	Usage   float64  `json:"usage"`             // of its scarcest resource; 1 is all of it
@@ -84,8 +87,8 @@ func Summarize(topics []Topic, l Limits) Bundle {
 
 func above[N int | float64](n, limit N) bool { return limit > 0 && n > limit }
 
-// Notable chooses what the planner can use, at most n of each kind: bundles that exceed a limit, the busiest that may move,
-// and those that would move most topics for least traffic. They are sorted by key.
+// Notable chooses what the planner can use, at most n of each kind: bundles that exceed a limit, those outside their preferred
+// racks, the busiest that may move, and those that would move most topics for least traffic. They are sorted by key.
 func Notable(all []Bundle, n int) (chosen []Bundle) {
 	movable := func(b *Bundle, score float64) float64 {
 		if b.Pinned {
@@ -95,6 +98,7 @@ func Notable(all []Bundle, n int) (chosen []Bundle) {
 	}
 	for _, score := range []func(*Bundle) float64{
 		func(b *Bundle) float64 { return float64(min(len(b.Exceeds), 1)) },
+		func(b *Bundle) float64 { return movable(b, b.misplacedTraffic()) },
 		func(b *Bundle) float64 { return movable(b, b.Traffic()) },
 		func(b *Bundle) float64 { return movable(b, float64(b.Topics)/(1+b.Traffic())) },
 	} {
@@ -118,7 +122,7 @@ func (r *Report) Differs(old *Report, fraction float64) bool {
 	var shifted float64
 	same := slices.EqualFunc(r.Bundles, old.Bundles, func(a, b Bundle) bool {
 		shifted += math.Abs(a.Traffic() - b.Traffic())
-		return a.Key == b.Key && a.Epoch == b.Epoch && a.Pinned == b.Pinned && a.Exceeds == b.Exceeds
+		return a.Key == b.Key && a.Epoch == b.Epoch && a.Pinned == b.Pinned && a.Exceeds == b.Exceeds && a.Racks == b.Racks
 	})
 	return !same || r.Cores != old.Cores || math.Abs(r.Usage-old.Usage) > fraction ||
 		math.Abs(float64(r.Topics-old.Topics)) > fraction*float64(old.Topics) ||

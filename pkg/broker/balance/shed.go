@@ -43,7 +43,8 @@ func (c *cluster) margin(m measure, from *broker) float64 {
 	return max(c.band[m], c.Tolerance*from.level(m)) / 2
 }
 
-// uneven yields givers with receivers, of which at least one is out of bounds; the most unequal come first.
+// uneven yields givers with receivers, of which at least one is out of bounds; the most unequal come first, but for a
+// receiver in the rack of the giver.
 func (c *cluster) uneven(m measure) iter.Seq2[*broker, *broker] {
 	out := func(b *broker, side int) bool {
 		return b.side[m] == side && float64(side)*(b.level(m)-c.mean[m]) > c.band[m]/2
@@ -51,9 +52,9 @@ func (c *cluster) uneven(m measure) iter.Seq2[*broker, *broker] {
 	return func(yield func(from, to *broker) bool) {
 		all := c.ascending(m)
 		for _, from := range slices.Backward(all) {
-			for _, to := range all {
+			for _, to := range sameRackFirst(all, from) {
 				if from.level(m)-to.level(m) <= c.margin(m, from) {
-					break
+					continue
 				}
 				if (out(from, +1) || out(to, -1)) && !c.full(to) && !yield(from, to) {
 					return
@@ -148,7 +149,7 @@ func (c *cluster) obstacles(m measure) (found []*placed) {
 			if m == topics {
 				worthwhile = p.Topics >= minSplitTopics
 			}
-			if p.Divisible && worthwhile && !seen[p] && p.size(m)/to.cores > gap-c.margin(m, from) {
+			if p.Divisible && worthwhile && !seen[p] && c.allows(p.Bundle, to) && p.size(m)/to.cores > gap-c.margin(m, from) {
 				found, seen[p] = append(found, p), true
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
 )
@@ -67,7 +68,10 @@ type Options struct {
 	Load             LoadOptions
 	ID, Incarnation  string
 	InternalListener string
+	Rack             string
 	Cores            int
+	// PreferredRacks returns that policy of a namespace, without blocking.
+	PreferredRacks func(naming.NamespaceName) string
 	// BufferUsage returns the used part of the memory for I/O buffers.
 	BufferUsage func() float64
 	Logger      *slog.Logger

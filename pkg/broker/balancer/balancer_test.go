@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/broker/balance"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/messaging/policy"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/eventloop"
@@ -342,4 +343,39 @@ func TestGoClientIsToldAgainOfAClosingThatItMayHaveMissed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestANamespaceFollowsItsPreferredRack(t *testing.T) {
+	withFleet(t, func(t *testing.T, f *fleet) {
+		in := func(rack string) func(*brokertest.Options) {
+			return func(o *brokertest.Options) { o.Rack, o.Load.CoolDown = rack, time.Second }
+		}
+		a, b := f.join("a", in("x")), f.join("b", in("y"))
+		ns := brokertest.Parse(t, brokertest.Name(0)).NamespaceName()
+		prefer := func(racks string) {
+			brokertest.Steps(t, a.Services().Policies.EditNamespacePolicies(t.Context(), ns, func(p *policy.Policies) {
+				p.PreferredRacks = racks
+			}), nil)
+			brokertest.Elapse(time.Second)
+		}
+		wantAllAt := func(when string, owner *brokertest.Broker) {
+			for i := range 20 {
+				at, err := owner.Owners.Lookups.Locate(t.Context(), brokertest.Parse(t, brokertest.Name(i)), false)
+				if err != nil || !at.Here {
+					t.Fatalf("%s: topic %d is at %+v: %v", when, i, at, err)
+				}
+			}
+		}
+		prefer("x")
+		wantAllAt("at first", a)
+		prefer("y")
+		brokertest.Elapse(30 * time.Second)
+		wantAllAt("after a change", b)
+		brokertest.Steps(t, b.Close(t.Context()), nil)
+		f.forget("b")
+		wantAllAt("while the rack has no broker", a)
+		back := f.join("c", in("y"))
+		brokertest.Elapse(30 * time.Second)
+		wantAllAt("when it has one again", back)
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 var reasonNames = [...]balance.Reason{
 	balance.Traffic, balance.Topics, ReasonAdmin, balance.Overloaded, balance.MaxTraffic, balance.MaxTopics, balance.MaxSessions,
+	balance.Rack,
 }
 
 // LoadCounts say what the load balancer has done on this broker.

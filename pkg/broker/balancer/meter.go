@@ -64,11 +64,15 @@ func (m *loadMeter) sample(l *Balancer, o *LoadOptions) *loadSample {
 	}
 	topics := m.sampleTopics(l.topics.All(nil), seconds, o.History)
 	out := &loadSample{cpu: m.cpu.value, bundles: map[string]sampledBundle{}}
-	out.total = balance.Report{Broker: l.self.ID, Cores: l.self.Cores}
+	out.total = balance.Report{Broker: l.self.ID, Cores: l.self.Cores, Rack: l.self.Rack}
+	_, others := l.notLeaving(l.owners.Live())
 	for _, b := range l.owners.All() {
 		ns, _ := ownership.BundleOfKey(b.Key)
 		load := balance.Summarize(topics[b], o.Limits)
 		load.Key, load.Epoch, load.Pinned = b.Key, uint64(b.Epoch), o.pins(ns, b)
+		load.Racks = l.self.PreferredRacks(ns)
+		preferred := balance.PreferredRacks(load.Racks, others)
+		load.Misplaced = len(preferred) > 0 && !slices.Contains(preferred, l.self.Rack)
 		load.Topics = max(load.Topics, unopened[b], len(b.Unopened()))
 		if o.MaxBundles > 0 && l.owners.KnownBundles(ns) >= o.MaxBundles {
 			load.Divisible, load.Exceeds = false, ""

@@ -178,10 +178,24 @@ func (l *Balancer) notLeaving(live []ownership.Member) (members []ownership.Memb
 func (l *Balancer) Candidate(key string, live []ownership.Member) ownership.Member {
 	o := l.opts.Load()
 	members, loads := l.notLeaving(live)
+	ns, _ := ownership.BundleOfKey(key)
+	if racks := balance.PreferredRacks(l.self.PreferredRacks(ns), loads); len(racks) > 0 {
+		members, loads = inRacks(racks, members, loads)
+		live = members
+	}
 	if !o.Enabled || len(members) == 0 {
 		return ownership.Candidate(key, live)
 	}
 	return ownership.WeightedCandidate(key, members, balance.Weights(loads, o.Options))
+}
+
+func inRacks(racks []string, members []ownership.Member, loads []balance.Report) (in []ownership.Member, of []balance.Report) {
+	for i, load := range loads {
+		if slices.Contains(racks, load.Rack) {
+			in, of = append(in, members[i]), append(of, load)
+		}
+	}
+	return in, of
 }
 
 // fullReports reads the reports of these brokers with their bundles.

@@ -82,8 +82,9 @@ func (bm *Mover) chooseNextOwners(ctx context.Context) (all []LeavingBundle) {
 	var bundles []balance.Bundle
 	mine := bm.owners.All()
 	for _, b := range mine {
+		ns, _ := ownership.BundleOfKey(b.Key)
 		bundles = append(bundles, balance.Bundle{
-			Key: b.Key, Rates: sample.bundles[b.Key].Rates, Topics: max(len(open[b]), len(b.Unopened())),
+			Key: b.Key, Rates: sample.bundles[b.Key].Rates, Topics: max(len(open[b]), len(b.Unopened())), Racks: l.self.PreferredRacks(ns),
 		})
 	}
 	next := balance.Successors(bundles, loads, l.opts.Load().Options)

@@ -64,6 +64,11 @@ func (ps *Policies) PoliciesOfNamespace(ctx context.Context, ns naming.Namespace
 	return own, ps.config.effectivePolicies(policy.Policies{}, own).Over(ps.config.opts.SettingsAsPolicies()), err
 }
 
+// PreferredRacks returns that policy of a namespace as it was last seen. It does not block.
+func (ps *Policies) PreferredRacks(ns naming.NamespaceName) string {
+	return ps.watch.record(namespaceKey(ns)).PreferredRacks
+}
+
 // PoliciesOfBroker returns what is in force where neither a topic nor its namespace sets anything.
 func (ps *Policies) PoliciesOfBroker() policy.Policies {
 	return ps.config.effectivePolicies(policy.Policies{}, policy.Policies{}).Over(ps.config.opts.SettingsAsPolicies())

@@ -3,6 +3,7 @@ package kafkaadmin
 import (
 	"context"
 	"errors"
+	"net/http"
 
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
@@ -23,6 +24,8 @@ type Service struct {
 	Groups Groups
 	Topics Topics
 	Shares Shares
+	// ServeRelay serves the link on which a broker in another rack asks what its consumers get. It returns when the link ends.
+	ServeRelay func(w http.ResponseWriter, r *http.Request, broker auth.Identity)
 	// Locate finds the coordinator of a group.
 	Locate func(ctx context.Context, groupID string) (ownership.Location, error)
 }

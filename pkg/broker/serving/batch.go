@@ -5,6 +5,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/topics/topic"
 )
 
@@ -58,6 +59,7 @@ func (lt *Loaded) PostBatch(loop int, now time.Time) {
 	if b := lt.batches[loop]; b != nil {
 		lt.batches[loop], b.read = nil, now
 		lt.In.Add(b.count, int64(b.bytes))
+		lt.topics.opts.Traffic.Add(traffic.Produce, "", b.bytes) // no protocol tells the rack of a producer
 		lt.Exec.Post(b)
 	}
 }

@@ -62,6 +62,7 @@ func (t *Traffic) Add(messages, bytes int64) {
 func (lt *Loaded) Stats(o topicstats.Options, done func(*topicstats.Topic)) {
 	lt.Topic.Stats().Collect(o, func(st *topicstats.Topic) {
 		_, st.OwnerBroker, _ = strings.Cut(lt.topics.owners.Self().Web().Any(), "://")
+		st.OwnerRack = lt.topics.opts.Rack
 		st.PublishRateLimitedTimes = lt.Limit.Throttled.Load()
 		done(st)
 	})

@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/jobs"
@@ -31,6 +32,7 @@ import (
 // Options are the settings of the topics that a broker serves.
 type Options struct {
 	ClusterName     string
+	Rack            string
 	Loops           int // of the front ends, each of which gathers its own batches
 	ExecutorThreads int
 	MaxMessageSize  int
@@ -45,6 +47,7 @@ type Options struct {
 	Paused        func() bool     // see managedledger.Env
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
+	Traffic       *traffic.Meter // may be nil
 
 	// Verify asks the coordinators of transactions; nil: there are none.
 	Verify txn.Verifier

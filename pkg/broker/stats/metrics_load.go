@@ -21,7 +21,7 @@ func balancerColumns() []series.Column[snapshot] {
 		series.UpDown("geminga.broker.bundle.count", "{bundle}", "Bundles that this broker owns.",
 			func(r *snapshot) int { return len(r.Owners.All()) }),
 	}
-	for _, why := range []balance.Reason{balance.Traffic, balance.Topics, balance.Overloaded, balancer.ReasonAdmin} {
+	for _, why := range []balance.Reason{balance.Traffic, balance.Topics, balance.Overloaded, balance.Rack, balancer.ReasonAdmin} {
 		columns = append(columns,
 			series.Counter("geminga.broker.bundle.moves", "{bundle}", "Bundles given to a named broker, by reason.",
 				func(r *snapshot) int64 { return r.Load.Counts.Moves.Of(why) }).With("reason", string(why)))

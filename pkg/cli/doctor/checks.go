@@ -17,6 +17,8 @@ var checkTable = []struct {
 	{"bookies", "fewer than three bookies or replicas", checkBookies},
 	{"brokers", "a single broker", checkBrokers},
 	{"racks", "a rack or a machine whose loss would stop a group of bookies", checkRacks},
+	{"broker-racks", "brokers whose racks do not fit those of the bookies or the namespaces", checkBrokerRacks},
+	{"traffic", "traffic between racks that could be avoided, with its price", checkTraffic},
 	{"syncs", "journals that are not synced", checkSyncs},
 	{"disks", "less than 15 % of free space", checkDisks},
 	{"security", "TLS, authentication, authorization or TLS between the daemons being off", checkSecurity},

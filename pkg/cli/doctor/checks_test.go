@@ -58,10 +58,26 @@ func TestEachFaultIsFoundByItsCheckAlone(t *testing.T) {
 			for i, name := range names {
 				f.Bookies[i].Storage.Rack, f.Bookies[i].Machine = name, "one"
 			}
+			f.Brokers[0].Rack, f.Brokers[1].Rack = names[0], names[1]
 		}
 	}
 	absent := func(state string) func(*facts) {
 		return func(f *facts) { f.overview.AbsentBrokers = []adminclient.AbsentBroker{{Name: "c", State: state}} }
+	}
+	zones := func(brokers ...string) func(*facts) {
+		return func(f *facts) {
+			racks("r", "s", "t")(f)
+			f.Brokers[0].Rack, f.Brokers[1].Rack = brokers[0], brokers[1]
+		}
+	}
+	flows := func(rates ...selfreport.TrafficRate) func(*facts) {
+		return func(f *facts) {
+			zones("r", "s")(f)
+			f.Brokers[0].Traffic, f.Brokers[1].Traffic = rates, rates
+		}
+	}
+	flow := func(hop, peerRack string, megabytes float64) selfreport.TrafficRate {
+		return selfreport.TrafficRate{Hop: hop, PeerRack: peerRack, BytesPerSecond: megabytes * 1e6}
 	}
 	tested := map[string]bool{}
 	for _, c := range []struct {
@@ -69,6 +85,17 @@ func TestEachFaultIsFoundByItsCheckAlone(t *testing.T) {
 		change        func(*facts)
 	}{
 		{"", "it is sound", func(*facts) {}},
+		{"", "each broker has a rack with a bookie", zones("r", "s")},
+		{"broker-racks", "name no rack", zones("", "s")},
+		{"broker-racks", "b (S)", zones("r", "S")},
+		{"broker-racks", "without the rack r", zones("r", "r")},
+		{"broker-racks", "prefer the rack x", func(f *facts) { f.Namespaces[0].PreferredRacks = []string{"x"} }},
+		{"traffic", "4,895 dollars a month", flows(flow("append", "other", 50))},
+		{"traffic", "from bookies in other racks", flows(flow("read", "other", 1), flow("read", "same", 5))},
+		{"traffic", "replication factor", flows(flow("consume", "other", 1))},
+		{"traffic", "client.rack", flows(flow("consume", "unknown", 1))},
+		{"", "little crosses", flows(flow("append", "other", 1), flow("append", "same", 50), flow("read", "other", 0.01))},
+		{"", "some consumers name a rack", flows(flow("consume", "unknown", 1), flow("consume", "same", 1))},
 		{"", "it has left in order", absent("left")},
 		{"health", "geminga cluster forget c", absent("missing")},
 		{"health", "z (timeout)", func(f *facts) { f.Bookies[2] = selfreport.Answer{Name: "z", Error: "timeout"} }},

@@ -3,6 +3,7 @@ package monitor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -130,17 +131,28 @@ func (st status) print(out *terminal.Stream) {
 			}
 			rows = append(rows, []string{
 				b.ID, state, b.Address, units.Count(b.Groups), units.Count(b.Leads), units.RoughSize(b.StoredBytes),
-				units.RoughSize(b.RoomBytes),
+				units.RoughSize(b.RoomBytes), b.Rack,
 			})
 		}
 		out.Line("")
-		out.Table([]string{"BOOKIE", "STATE", "ADDRESS", ">GROUPS", ">LEADS", ">STORED", ">ROOM"}, rows)
+		out.Table(withRacks([]string{"BOOKIE", "STATE", "ADDRESS", ">GROUPS", ">LEADS", ">STORED", ">ROOM"}, rows))
 	}
 	notes := notesOf(st.Overview)
 	if st.Totals.StuckSubscriptions > 0 {
 		notes = append(notes, "geminga subscriptions list --stuck says why backlogs do not move.")
 	}
 	printNotes(out, notes)
+}
+
+// withRacks takes rows that end with a rack. It adds that column to the header, or drops it if no row has a rack.
+func withRacks(header []string, rows [][]string) ([]string, [][]string) {
+	if slices.ContainsFunc(rows, func(row []string) bool { return row[len(header)] != "" }) {
+		return append(header, "RACK"), rows
+	}
+	for i, row := range rows {
+		rows[i] = row[:len(header)]
+	}
+	return header, rows
 }
 
 func totals(o adminclient.Overview) []string {
@@ -166,7 +178,7 @@ func printBrokers(out *terminal.Stream, o adminclient.Overview) {
 	var rows [][]string
 	for _, b := range o.Brokers {
 		if b.Error != "" {
-			rows = append(rows, append([]string{b.Name, "silent"}, make([]string, 7)...))
+			rows = append(rows, append([]string{b.Name, "silent"}, make([]string, 8)...))
 			continue
 		}
 		state := "ready"
@@ -176,12 +188,13 @@ func printBrokers(out *terminal.Stream, o adminclient.Overview) {
 		rows = append(rows, []string{b.Name, state, units.Age(time.Duration(o.Time-b.StartedAt) * time.Millisecond),
 			fmt.Sprintf("%.2f/%g", b.CPUCores, b.Cores),
 			units.RoughSize(b.MemoryBytes), units.Count(b.Topics), units.Count(b.Connections), units.Rate(b.MsgRateIn),
-			units.Rate(b.MsgRateOut)})
+			units.Rate(b.MsgRateOut), b.Rack})
 	}
 	for _, b := range o.AbsentBrokers {
-		rows = append(rows, append([]string{b.Name, b.State}, make([]string, 7)...))
+		rows = append(rows, append([]string{b.Name, b.State}, make([]string, 8)...))
 	}
-	out.Table([]string{"BROKER", "STATE", ">UP", ">CORES", ">MEMORY", ">TOPICS", ">CONNECTIONS", ">IN/s", ">OUT/s"}, rows)
+	header := []string{"BROKER", "STATE", ">UP", ">CORES", ">MEMORY", ">TOPICS", ">CONNECTIONS", ">IN/s", ">OUT/s"}
+	out.Table(withRacks(header, rows))
 }
 
 func notesOf(o adminclient.Overview) (notes []string) {

@@ -25,7 +25,10 @@ func (from *checkup) namespaces(ctx context.Context) (all []selfreport.Namespace
 	for _, ns := range topics.Namespaces() {
 		if ns.String() != systemNamespace {
 			index[ns] = len(all)
-			all = append(all, selfreport.Namespace{Name: ns.String(), LimitsBacklog: limitsBacklog(new(policies.OfNamespace(ns)))})
+			p := policies.OfNamespace(ns)
+			all = append(all, selfreport.Namespace{
+				Name: ns.String(), LimitsBacklog: limitsBacklog(&p), PreferredRacks: policy.ParseRacks(p.PreferredRacks),
+			})
 		}
 	}
 	for name, readers := range topics.Readers() {

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/frontend/admin/kafkagroups"
 	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 )
 
@@ -137,7 +138,7 @@ func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *su
 	a.overview = overview.New(overview.Sources{
 		Version: brokers.Version, Counters: core.Stats.Counters, Readiness: probes.Readiness, Storage: o.Storage,
 		Live: brokers.Live, Leader: brokers.Leader, PulseAt: a.pulseAt, Topics: a.inventory.Current,
-		Backups: backupsOf(core.Backups), Roster: o.Roster,
+		Backups: backupsOf(core.Backups), Roster: o.Roster, Rack: core.Options.Rack,
 	})
 	a.checkup = checkup{
 		Daemon: o.Daemon, Standalone: core.Options.Standalone, Live: brokers.Live, ReportAt: a.reportAt, Topics: a.inventory.Current,
@@ -158,6 +159,10 @@ func kafkaRoutes(on *adapter, g *guard, b *Broker, list *inventory.Inventory) ([
 		Passes:    func(err error) bool { return statusOf(err) == http.StatusServiceUnavailable },
 	}
 	rows := slices.Concat(groups.kafkaGroupRoutes(), topics.kafkaTopicRoutes(), shares.shareRoutes())
+	rows = append(rows, route{
+		"GET", pathKafkaHere + "/relay", superuser, "a WebSocket on which a broker in another rack asks what its consumers get",
+		func(w http.ResponseWriter, r *http.Request) { b.Kafka.ServeRelay(w, r, auth.FromContext(r.Context())) },
+	})
 	if b.Kafka == nil {
 		for i := range rows {
 			rows[i].serve = on.broker(func(http.ResponseWriter, *http.Request) error { return kafkaadmin.ErrOff })

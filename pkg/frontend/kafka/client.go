@@ -23,6 +23,7 @@ type client struct {
 	clientID          string
 	software          string // from ApiVersions
 	oldestAPIVersions bool   // it has sent that in version 0
+	namesRack         bool   // a heartbeat of the consumer protocol has had one
 	refusal           error  // set by a handler: the connection closes after its answer
 }
 

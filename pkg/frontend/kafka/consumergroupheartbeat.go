@@ -36,6 +36,9 @@ func handleConsumerGroupHeartbeat(ctx context.Context, c *client, req *kmsg.Cons
 			resp.ErrorCode, resp.ErrorMessage = code, shortText(err)
 			return resp
 		}
+		if c.namesRack = c.namesRack || beat.Rack != ""; c.namesRack { // a client names it only in its first heartbeat
+			beat.LeaderRacks = c.leaderRacksOf(ctx, beat.Topics)
+		}
 	}
 	r, err := c.front.groups.ConsumerHeartbeat(ctx, c.groupCaller(), beat)
 	resp.ErrorCode, resp.ErrorMessage = c.groupCode(r.Code, err), orNull(r.Message)

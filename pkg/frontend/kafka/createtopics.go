@@ -77,7 +77,7 @@ func createTopic(
 		}
 	}
 	out.NumPartitions, out.ReplicationFactor = int32(partitions), topicconfig.ReplicationFactor(&made.Own,
-		c.front.own.ReplicationFactor)
+		c.front.defaultFactor(c.front.brokers(ctx, c.listener)))
 	if !c.may(authz.OnTopic(authz.DescribeConfigs, name, "")) {
 		out.ConfigErrorCode = codeTopicNotAuthorized
 		return nil

@@ -25,8 +25,10 @@ func handleDescribeCluster(ctx context.Context, c *client, req *kmsg.DescribeClu
 		resp.ClusterAuthorizedOperations = c.clusterOperations(ctx)
 	}
 	resp.ClusterID = c.front.own.ClusterID(ctx)
-	for _, n := range sortedNodes(c.front.nodes.live(ctx, c.listener)) {
-		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: n.id, Host: n.host, Port: n.port})
+	for _, n := range c.front.brokers(ctx, c.listener).nodes {
+		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
+			NodeID: n.id, Host: n.host, Port: n.port, Rack: orNull(n.rack),
+		})
 	}
 	if len(resp.Brokers) > 0 {
 		resp.ControllerID = resp.Brokers[0].NodeID

@@ -142,7 +142,7 @@ func configResources(ctx context.Context, c *client, kind kmsg.ConfigResourceTyp
 		}
 		slices.Sort(names)
 	case kmsg.ConfigResourceTypeBroker:
-		for _, n := range sortedNodes(c.front.nodes.live(ctx, c.listener)) {
+		for _, n := range c.front.brokers(ctx, c.listener).nodes {
 			names = append(names, fmt.Sprint(n.id))
 		}
 	case kmsg.ConfigResourceTypeGroupConfig:

@@ -10,7 +10,7 @@
 //	conn        frames and headers; passes requests on      conn.go
 //	pipeline    the order of answers, pauses in reading     pipeline.go, answers.go
 //	producer    senders, checks of batches, receipts        senders.go, produce*.go
-//	fetcher     readers of partitions, the fetch session    readers.go, fetch*.go
+//	fetcher     readers of partitions, the fetch session    readers.go, fetch*.go, nearby*.go
 //	login       certificates and SASL                       login.go, sasl.go
 //	quotaMeter  the client's quotas                         quotas.go
 //	client      who asks, and what it may see               client.go, permissions.go, topics.go, groups.go
@@ -18,7 +18,8 @@
 // The requests of groups only translate names and check permissions (groups.go). Package coordinator runs and stores the groups,
 // package group has their rules, and kafkalog/groupoffsets brings their offsets to the topics. Likewise the requests of
 // transactions (transactions.go) only lead to the coordinator that Pulsar's clients use too. Package sharing serves share
-// groups, and package fetchsession remembers the partitions that a connection fetches.
+// groups, and package fetchsession remembers the partitions that a connection fetches. Package relay connects a broker to the
+// owners in other racks, whose partitions it serves to the consumers in its own.
 //
 // # Non-obvious
 //

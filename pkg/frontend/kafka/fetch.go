@@ -10,8 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/frontend/kafka/fetchsession"
+	"geminga/pkg/frontend/kafka/relay"
 	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/kafkalog/offsetlog"
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/security/quota"
 	"geminga/pkg/storage/ledger"
@@ -42,14 +44,19 @@ type fetched struct {
 	overdue      bool // see maxFetchReading
 	passed       bool // some offsets have no record for the consumer, which must learn that
 	showsMarkers bool // see fetcher.showsMarkers
+	redirected   bool // a partition is to be read from another broker
+
+	excerpts *relay.Excerpts // nil unless another broker asks, and reads the entries itself; see relayedPartition
 
 	waitedForStore time.Duration
 }
 
 type fetchedPartition struct {
 	wanted             *fetchsession.Partition
-	reader             *partitionReader
-	offset             int64 // the next to read
+	reader             *partitionReader // nil unless this broker owns the partition
+	nearby             *nearbyReader    // nil unless it reads the partition from its owner
+	preferred          *int32           // the broker that the consumer should ask instead
+	offset             int64            // the next to read
 	limit              int
 	err                error
 	start, stable, end int64
@@ -69,46 +76,72 @@ type fetchedPartition struct {
 // The first batch comes even if it is beyond the limits. See abortedList for read_committed.
 func handleFetch(ctx context.Context, c *fetcher, req *kmsg.FetchRequest) kmsg.Response {
 	f := &fetched{FetchResponse: kmsg.NewPtrFetchResponse(), request: req, showsMarkers: c.showsMarkers(req)}
+	began := time.Now()
 	c.readAhead()
 	req.MaxBytes = c.quota.limitFetch(req.MaxBytes)
-	f.plan = c.session.Begin(req, c.outdated(), time.Now())
+	f.plan = c.session.Begin(req, c.outdated(), began)
+	c.nearby.forgetIfOutdated(c.grantChanges())
 	if f.plan.ID != 0 {
 		f.session = &c.session
 	}
-	wait := time.NewTimer(min(maxFetchWait, time.Duration(req.MaxWaitMillis)*time.Millisecond))
-	defer wait.Stop()
 	f.visit(ctx, c, f.plan.Visit)
 	f.takeTurns(&c.catchUp)
 	c.turn++
+	f.readUntil(ctx, c, min(maxFetchWait, time.Duration(req.MaxWaitMillis)*time.Millisecond)-time.Since(began))
+	f.finish(ctx, c)
+	f.ThrottleMillis = c.quota.spend(quota.Consumer, f.bytes)
+	c.front.core.Options.Traffic.Add(traffic.Consume, req.Rack, f.bytes)
+	return f
+}
+
+// readUntil reads the partitions until the Fetch has enough, or has waited for so long.
+func (f *fetched) readUntil(ctx context.Context, c *fetcher, longest time.Duration) {
+	wait := time.NewTimer(longest)
+	defer wait.Stop()
 	for {
 		f.readAll(ctx, c.turn, cmp.Or(c.front.own.MaxFetchReading, maxFetchReading))
 		if !f.wantsMore() || !f.await(ctx, wait.C) {
-			break
+			return
 		}
 		if f.session != nil {
 			f.visit(ctx, c, f.session.TakeWoken())
 		}
 	}
-	f.finish(ctx, c)
-	f.ThrottleMillis = c.quota.spend(quota.Consumer, f.bytes)
-	return f
 }
 
 // visit adds partitions to those that the Fetch reads.
 func (f *fetched) visit(ctx context.Context, c *fetcher, partitions []*fetchsession.Partition) {
-	keys := make([]partitionKey, len(partitions))
-	for i, p := range partitions {
-		keys[i] = partitionKey{refIn(f.request.Version >= 13, p.Topic, p.TopicID), p.Index}
-	}
-	readers, errs := c.openReaders(ctx, keys, authz.Consume)
+	first, keys := len(f.partitions), make([]partitionKey, 0, len(partitions))
 	f.partitions = slices.Grow(f.partitions, len(partitions))
-	for i, p := range partitions {
+	for _, p := range partitions {
+		nearby := c.nearby.known(f.keyOf(p))
+		if nearby == nil {
+			keys = append(keys, f.keyOf(p))
+		}
 		f.partitions = append(f.partitions, fetchedPartition{
-			wanted: p, offset: p.Offset, limit: int(p.MaxBytes), start: -1, stable: -1, end: -1,
+			wanted: p, nearby: nearby, offset: p.Offset, limit: int(p.MaxBytes), start: -1, stable: -1, end: -1,
 			committed: f.request.IsolationLevel == readCommitted,
 		})
-		f.partitions[len(f.partitions)-1].begin(c, readers[i], errs[i])
 	}
+	readers, errs := c.openReaders(ctx, keys, authz.Consume)
+	var elsewhere []*fetchedPartition
+	for i := first; i < len(f.partitions); i++ {
+		p := &f.partitions[i]
+		if p.nearby != nil {
+			continue
+		}
+		p.begin(c, readers[0], errs[0])
+		readers, errs = readers[1:], errs[1:]
+		f.redirect(ctx, c, p)
+		if f.isOwnedElsewhere(c, p.err) {
+			elsewhere = append(elsewhere, p)
+		}
+	}
+	f.openNearby(ctx, c, elsewhere)
+}
+
+func (f *fetched) keyOf(p *fetchsession.Partition) partitionKey {
+	return partitionKey{refIn(f.request.Version >= 13, p.Topic, p.TopicID), p.Index}
 }
 
 // takeTurns leaves some of the partitions whose consumer is behind to its next fetches.
@@ -140,19 +173,26 @@ func (f *fetched) backlogs() (behind []*catchUpTurn) {
 }
 
 func (p *fetchedPartition) continuesBacklog() bool {
-	return p.err == nil && p.reader.catchUp.IsBehind() && p.offset == p.reader.next.Offset
+	return p.err == nil && p.reader != nil && p.reader.catchUp.IsBehind() && p.offset == p.reader.next.Offset
 }
 
 func (f *fetched) wantsMore() bool {
-	return !f.failed && !f.full && !f.passed && (len(f.partitions) > 0 || f.session != nil) && f.bytes < int(f.request.MinBytes)
+	hasNews := f.failed || f.full || f.passed || f.redirected
+	return !hasNews && (len(f.partitions) > 0 || f.session != nil) && f.bytes < int(f.request.MinBytes)
 }
 
 // finish leaves the partitions that the answer names.
 func (f *fetched) finish(ctx context.Context, c *fetcher) {
 	confirmOwner, now := c.front.confirmOwner(ctx), time.Now()
 	for i := range f.partitions {
-		f.partitions[i].finish(c, confirmOwner, now)
+		p := &f.partitions[i]
+		p.finish(c, confirmOwner, now, p.offset)
+		p.skipGapAtEnd()
+		if p.nearby != nil {
+			p.finishNearby(c, f.keyOf(p.wanted))
+		}
 	}
+	c.nearby.budget.endFetch()
 	f.planReads(c, now)
 	named := f.partitions[:0]
 	for i := range f.partitions {
@@ -160,8 +200,8 @@ func (f *fetched) finish(ctx context.Context, c *fetcher) {
 		if f.showsMarkers {
 			p.hideGapAtEnd()
 		}
-		if f.session != nil && p.err == nil && len(p.batches) == 0 {
-			f.session.Rest(p.wanted, p.reader.log)
+		if f.session != nil && p.err == nil && p.preferred == nil && len(p.batches) == 0 {
+			f.session.Rest(p.wanted, p.source())
 		}
 		if p.hasNews() || !f.plan.Incremental {
 			named = append(named, *p)
@@ -198,7 +238,16 @@ func (p *fetchedPartition) begin(c *fetcher, r *partitionReader, err error) {
 	r.loaded.Topic.Kafka().Fetchers().Begin(c.client, p.offset, c.asFetcher)
 }
 
-func (p *fetchedPartition) finish(c *fetcher, confirmOwner func(*openPartition) error, now time.Time) {
+// source returns what wakes a Fetch that waits for the partition.
+func (p *fetchedPartition) source() fetchsession.Log {
+	if p.nearby != nil {
+		return p.nearby
+	}
+	return p.reader.log
+}
+
+// finish ends the read of a partition that this broker owns. The topic keeps the records from the offset needed on.
+func (p *fetchedPartition) finish(c *fetcher, confirmOwner func(*openPartition) error, now time.Time, needed int64) {
 	r := p.reader
 	if r == nil {
 		return
@@ -207,7 +256,7 @@ func (p *fetchedPartition) finish(c *fetcher, confirmOwner func(*openPartition) 
 		p.err = cmp.Or(confirmOwner(&r.openPartition), p.err)
 	}
 	fetchers := r.loaded.Topic.Kafka().Fetchers()
-	fetchers.End(c.client, p.offset, p.messages, int64(p.bytes), now)
+	fetchers.End(c.client, needed, p.messages, int64(p.bytes), now)
 	if r.log.UsesStore() {
 		fetchers.SetWaitsForStore(c.client, p.bytes == 0 && (p.waitsForStore || errors.Is(p.err, ledger.ErrUnreadable)))
 	}
@@ -219,6 +268,10 @@ func (p *fetchedPartition) finish(c *fetcher, confirmOwner func(*openPartition) 
 	if p.isBehind() && r.log.UsesStore() {
 		c.plan(p)
 	}
+}
+
+// skipGapAtEnd adds a batch without records that moves the consumer past the offsets that have none for it.
+func (p *fetchedPartition) skipGapAtEnd() {
 	if p.endsInGap {
 		skip := kafkabatch.SkipBatch(p.offset)
 		p.batches, p.bytes = append(p.batches, ledger.Payload{Data: skip}), p.bytes+len(skip)
@@ -235,7 +288,13 @@ func (f *fetched) readAll(ctx context.Context, turn int, patience time.Duration)
 	began := time.Now()
 	for i := range f.partitions {
 		f.overdue = f.bytes >= max(1, int(f.request.MinBytes)) && time.Since(began)-f.waitedForStore > patience
-		f.read(ctx, &f.partitions[(i+turn)%len(f.partitions)])
+		switch p := &f.partitions[(i+turn)%len(f.partitions)]; {
+		case p.preferred != nil:
+		case p.nearby != nil:
+			f.readNearby(p)
+		default:
+			f.read(ctx, p)
+		}
 	}
 }
 
@@ -296,9 +355,17 @@ func (f *fetched) readEntries(p *fetchedPartition, room int) (got offsetlog.Fetc
 
 // readOnce reports whether there may be more for which there is room.
 func (f *fetched) readOnce(ctx context.Context, p *fetchedPartition, room int) bool {
-	r := p.reader
 	got := f.readEntries(p, room)
 	defer got.Release()
+	if !f.excerpts.Begin(&got) {
+		f.full = true
+		return false
+	}
+	return f.takeEntries(ctx, p, &got, room)
+}
+
+func (f *fetched) takeEntries(ctx context.Context, p *fetchedPartition, got *offsetlog.Fetched, room int) (mayHaveMore bool) {
+	r := p.reader
 	r.marker.Begin()
 	r.marker.Compacted = r.loaded.Policies().CompactsForKafka()
 	r.marker.Share(r.log, r.loaded.Topic.Kafka().Fetchers().Several())
@@ -314,6 +381,7 @@ func (f *fetched) readOnce(ctx context.Context, p *fetchedPartition, room int) b
 		}
 		if len(batch.Data) == 0 || got.IsGap() {
 			f.pass(p, len(entry.Payload.Data))
+			f.excerpts.Took(got, false)
 			continue
 		}
 		r.lastBatch = len(batch.Data)
@@ -323,6 +391,7 @@ func (f *fetched) readOnce(ctx context.Context, p *fetchedPartition, room int) b
 			break
 		}
 		batch.Retain()
+		f.excerpts.Took(got, true)
 		p.batches, p.bytes, f.bytes = append(p.batches, batch), p.bytes+len(batch.Data), f.bytes+len(batch.Data)
 		first, next, _ := kafkabatch.Offsets(got.Entries[taken].Payload.Data)
 		r.delivered(next-first, int64(len(batch.Data)))
@@ -354,52 +423,4 @@ func (p *fetchedPartition) batchOf(ctx context.Context, entry ledger.Payload, ve
 	}
 	batch, err := p.reader.marker.Fetched(ctx, entry.Data)
 	return ledger.Payload{Data: batch}, err
-}
-
-// await reports whether a partition has got more before the time is over. One whose topic has closed gets its error.
-func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) {
-	woken, waiters := make(chan struct{}, 1), make([]offsetlog.Waiter, len(f.partitions))
-	wake := func() {
-		select {
-		case woken <- struct{}{}:
-		default:
-		}
-	}
-	for i := range f.partitions {
-		p := &f.partitions[i]
-		if p.pause > 0 {
-			defer time.AfterFunc(p.pause, wake).Stop()
-			continue
-		}
-		if p.waitsForStore {
-			stop := make(chan struct{})
-			defer close(stop)
-			go wakeWhenRead(p.reader.ahead, wake, stop)
-			continue
-		}
-		waiters[i].Wake, waiters[i].Committed = wake, p.committed
-		if p.reader.log.Wait(&waiters[i], p.offset) {
-			continue
-		}
-		wake()
-		if p.reader.log.Tail().Limit(p.committed) <= p.offset {
-			p.err = offsetlog.ErrClosed
-		}
-	}
-	var restingWoken <-chan struct{}
-	if f.session != nil {
-		restingWoken = f.session.Woken()
-	}
-	select {
-	case <-woken:
-		more = true
-	case <-restingWoken:
-		more = true
-	case <-over:
-	case <-ctx.Done():
-	}
-	for i := range f.partitions {
-		f.partitions[i].reader.log.Cancel(&waiters[i])
-	}
-	return more
 }

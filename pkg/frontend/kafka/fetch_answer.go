@@ -4,7 +4,8 @@ import "geminga/pkg/frontend/kafka/fetchsession"
 
 // hasNews reports whether the client has to hear of a partition, and notes what it hears.
 func (p *fetchedPartition) hasNews() bool {
-	return p.wanted.Tell(fetchsession.Ends{Start: p.start, Stable: p.stable, End: p.end}) || len(p.batches) > 0 || p.err != nil
+	moved := p.wanted.Tell(fetchsession.Ends{Start: p.start, Stable: p.stable, End: p.end})
+	return moved || len(p.batches) > 0 || p.err != nil || p.preferred != nil
 }
 
 // encode appends the response. The pieces take over the references of the batches.
@@ -67,7 +68,11 @@ func (p *fetchedPartition) encodeHead(w *writer, version int16) {
 	}
 	p.aborted.encode(w)
 	if version >= 11 {
-		w.int32(-1) // no other replica to read from
+		preferred := int32(-1)
+		if p.preferred != nil {
+			preferred = *p.preferred
+		}
+		w.int32(preferred)
 	}
 	w.length(p.bytes) // never null, which librdkafka cannot read
 }

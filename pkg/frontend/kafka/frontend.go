@@ -15,6 +15,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/coordinator"
+	"geminga/pkg/frontend/kafka/relay"
 	"geminga/pkg/frontend/kafka/sharing"
 	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/kafkalog/offsetlog"
@@ -31,6 +32,8 @@ type Frontend struct {
 	bundles      statelog.Bundles // of the coordinators
 	groups       *coordinator.Coordinator
 	shares       *sharing.Service
+	relay        *relay.Client // nil without Options.Peers
+	leaderRacks  leaderRacks
 	recentTopics recentTopics
 	ids          knownIDs
 	checkers     sync.Pool     // of *kafkabatch.Checker
@@ -53,6 +56,9 @@ func (f *Frontend) Attach(ctx context.Context, core *broker.Core) error {
 	f.core, f.log = core, core.Options.Logger
 	f.nodes.setUp(core)
 	core.Topics.AllowNumberingIf(f.nodes.allNumber)
+	if f.own.Peers != nil {
+		f.relay = relay.NewClient(core.Lifecycle.Context, f.own.Peers, f.log)
+	}
 	f.startGroups()
 	f.startShareGroups()
 	advertised := map[string]string{}

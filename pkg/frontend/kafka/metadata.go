@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,9 +27,9 @@ func handleMetadata(ctx context.Context, c *client, req *kmsg.MetadataRequest) k
 	defer cancel()
 	resp, live := kmsg.NewPtrMetadataResponse(), c.front.nodes.live(ctx, c.listener)
 	resp.ClusterID = orNull(c.front.own.ClusterID(ctx))
-	brokers := sortedNodes(live)
-	for _, n := range brokers {
-		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port})
+	brokers := c.front.listOf(live)
+	for _, n := range brokers.nodes {
+		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: orNull(n.rack)})
 	}
 	if len(resp.Brokers) > 0 {
 		resp.ControllerID = resp.Brokers[0].NodeID // any broker takes an administrator's requests
@@ -56,10 +54,6 @@ func handleMetadata(ctx context.Context, c *client, req *kmsg.MetadataRequest) k
 		resp.AuthorizedOperations = c.clusterOperations(ctx)
 	}
 	return resp
-}
-
-func sortedNodes(live map[string]node) []node {
-	return slices.SortedFunc(maps.Values(live), func(a, b node) int { return cmp.Compare(a.id, b.id) })
 }
 
 // namedTopic is a topic under the name that the client has used.
@@ -100,7 +94,7 @@ func askedTopics(ctx context.Context, c *client, req *kmsg.MetadataRequest) []na
 	return topics
 }
 
-func (f *Frontend) metadataOf(ctx context.Context, t namedTopic, leaders leaders, brokers []node) kmsg.MetadataResponseTopic {
+func (f *Frontend) metadataOf(ctx context.Context, t namedTopic, leaders leaders, brokers brokerList) kmsg.MetadataResponseTopic {
 	var policies policy.Policies
 	if t.err == nil {
 		policies, t.err = f.core.Catalog.EffectivePolicies(ctx, t.info.Name)
@@ -117,7 +111,7 @@ func (f *Frontend) metadataOf(ctx context.Context, t namedTopic, leaders leaders
 		return out
 	}
 	out.TopicID = f.ids.add(t.info)
-	factor := topicconfig.ReplicationFactor(&policies, f.own.ReplicationFactor)
+	factor := topicconfig.ReplicationFactor(&policies, f.defaultFactor(brokers))
 	for i := range int32(partitionCount(t.info)) {
 		p := kmsg.NewMetadataResponseTopicPartition()
 		p.Partition, p.Leader, p.ErrorCode = i, -1, codeLeaderNotAvailable
@@ -125,7 +119,7 @@ func (f *Frontend) metadataOf(ctx context.Context, t namedTopic, leaders leaders
 		if n, ok := leaders.of(name); ok {
 			p.Leader, p.ErrorCode = n.id, 0
 		}
-		p.Replicas = replicasOf(p.Leader, factor, brokers)
+		p.Replicas = brokers.replicasOf(p.Leader, i, factor)
 		if p.ErrorCode == 0 {
 			p.ISR = p.Replicas
 		}

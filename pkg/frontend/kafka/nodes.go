@@ -29,6 +29,8 @@ type nodeRecord struct {
 	ID          int32             `json:"id"`
 	Incarnation string            `json:"incarnation"` // of the run that listens
 	Listeners   map[string]string `json:"listeners"`   // host:port by name
+	// Rack is the broker's setting. A build that stores it also serves fetches for the owners in other racks.
+	Rack string `json:"rack,omitempty"`
 	// Numbers says that it can open a topic whose older messages have been given offsets. A build that cannot drops the field.
 	Numbers bool `json:"numbers,omitempty"`
 	// Imports says the same of a topic that has been copied from a Kafka.
@@ -44,6 +46,7 @@ type node struct {
 	id   int32
 	host string
 	port int32
+	rack string
 }
 
 // nodes follows the records of all brokers. Any goroutine.
@@ -94,6 +97,7 @@ func (n *nodes) store(ctx context.Context) error {
 	}
 	r.Incarnation, r.Listeners, r.Numbers = n.core.Options.Incarnation, n.own, true
 	r.Imports, r.Shares, r.DeadLetters = true, true, true
+	r.Rack = n.core.Options.Rack
 	if err := meta.Put(ctx, key, item.Version, r, metastore.ErrConflict); err != nil {
 		return err
 	}
@@ -132,7 +136,7 @@ func (n *nodes) live(ctx context.Context, listener string) map[string]node {
 		host, text, err := net.SplitHostPort(r.Listeners[listener])
 		port, _ := strconv.Atoi(text)
 		if ok && err == nil {
-			all[m.Service().Any()] = node{r.ID, host, int32(port)}
+			all[m.Service().Any()] = node{r.ID, host, int32(port), r.Rack}
 		}
 	}
 	return all

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"crypto/tls"
+	"net/http"
 	"time"
 
 	"geminga/pkg/broker"
@@ -19,10 +20,12 @@ type Options struct {
 	Quorum    QuorumSource
 	// ClusterID returns what Metadata calls the cluster. It may wait to learn that, and is empty if it cannot.
 	ClusterID func(context.Context) string
-	// ReplicationFactor is shown for the topics that were given none.
+	// ReplicationFactor is shown for the topics that were given none, unless the brokers are in more racks than that.
 	ReplicationFactor int
 	// MaxFetchReading replaces maxFetchReading unless it is 0, so that tests do not depend on the speed of their machine.
 	MaxFetchReading time.Duration
+	// Peers calls the web ports of other brokers. Without it, this broker serves no partition that another one owns.
+	Peers *http.Client
 	// Topics returns what deletes and grows topics for this broker.
 	Topics func(*broker.Core) TopicAdmin
 }

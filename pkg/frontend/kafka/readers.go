@@ -22,6 +22,7 @@ type partitionReader struct {
 	next      offsetlog.Position
 	ahead     *offsetlog.Ahead
 	catchUp   catchUpTurn
+	redirects redirects
 	lastBatch int  // the size of the last batch that it has read
 	atEnd     bool // its last Fetch has left nothing to read
 	reached   *reached
@@ -55,6 +56,7 @@ type fetcher struct {
 	turn    int                 // of the fetches
 	catchUp catchUpQueue
 	planned []plannedRead
+	nearby  nearbyPartitions
 }
 
 // plannedRead is the next answer of a partition whose consumer is behind.
@@ -79,14 +81,18 @@ func (c *fetcher) readAhead() {
 
 // outdated reports that permissions have changed since the readers were opened.
 func (c *fetcher) outdated() bool {
+	changes := c.grantChanges()
+	return changes != c.grants || changes != c.nearby.grants
+}
+
+func (c *fetcher) grantChanges() int64 {
 	changes, _ := c.front.core.Catalog.Authorizer.GrantChanges()
-	return changes != c.grants
+	return changes
 }
 
 // openReaders returns a reader or an error for each partition. It blocks while any has to be opened.
 func (c *fetcher) openReaders(ctx context.Context, keys []partitionKey, need authz.Need) ([]*partitionReader, []error) {
-	changes, _ := c.front.core.Catalog.Authorizer.GrantChanges()
-	if changes != c.grants || c.byKey == nil || len(c.byKey) > maxReaders {
+	if changes := c.grantChanges(); changes != c.grants || c.byKey == nil || len(c.byKey) > maxReaders {
 		c.byKey, c.grants = map[partitionKey]*partitionReader{}, changes
 	}
 	found, errs := make([]*partitionReader, len(keys)), make([]error, len(keys))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,26 +14,79 @@ import (
 	"geminga/pkg/security/authz"
 )
 
-// The bookies hold a topic's replicas, and Kafka's clients never talk to one that is not the leader. But tools compare the number
-// of replicas with the factor that they have asked for, and Terraform deletes a topic that has another. So that factor is stored
-// and shown.
+// The bookies hold a topic's replicas, so the ones that Metadata shows are brokers that could serve the partition. Tools compare
+// their number with the factor that they have asked for, and Terraform deletes a topic that has another. So that factor is stored
+// and shown. A consumer may read from the replica in its rack; see nearby.go.
 
 const (
 	codeElectionNotNeeded = 84
 	codeNoReassignment    = 85
 )
 
-// replicasOf returns so many ids of live brokers, from the leader's on. Ids repeat if there are fewer brokers.
-func replicasOf(leader int32, factor int16, live []node) []int32 {
-	if len(live) == 0 {
+// brokerList is the live brokers of one listener.
+type brokerList struct {
+	nodes  []node   // by id
+	byRack [][]node // by the rack's name; without the brokers that have none
+	self   node
+}
+
+func (f *Frontend) brokers(ctx context.Context, listener string) brokerList {
+	return f.listOf(f.nodes.live(ctx, listener))
+}
+
+func (f *Frontend) listOf(live map[string]node) brokerList {
+	return newBrokerList(slices.Collect(maps.Values(live)), live[f.core.Owners.Self().Service().Any()])
+}
+
+func newBrokerList(nodes []node, self node) brokerList {
+	slices.SortFunc(nodes, func(a, b node) int { return cmp.Compare(a.id, b.id) })
+	l, racks := brokerList{nodes: nodes, self: self}, map[string][]node{}
+	for _, n := range nodes {
+		racks[n.rack] = append(racks[n.rack], n)
+	}
+	delete(racks, "")
+	for _, rack := range slices.Sorted(maps.Keys(racks)) {
+		l.byRack = append(l.byRack, racks[rack])
+	}
+	return l
+}
+
+// defaultFactor is shown for a topic that was given none. It gives each rack a replica, because Kafka's Java client reads only
+// from a broker that is among them.
+func (f *Frontend) defaultFactor(l brokerList) int {
+	return max(f.own.ReplicationFactor, len(l.byRack))
+}
+
+// replicasOf returns so many ids of live brokers: the leader, one broker of each other rack, and then any. Ids repeat if there are
+// fewer brokers. Brokers that see the same members agree.
+func (l brokerList) replicasOf(leader, partition int32, factor int16) []int32 {
+	if len(l.nodes) == 0 {
 		return nil
 	}
-	first := max(0, slices.IndexFunc(live, func(n node) bool { return n.id == leader }))
-	ids := make([]int32, factor)
-	for i := range ids {
-		ids[i] = live[(first+i)%len(live)].id
+	first := max(0, slices.IndexFunc(l.nodes, func(n node) bool { return n.id == leader }))
+	ids := append(make([]int32, 0, factor), l.nodes[first].id)
+	turn := first + int(partition)
+	for i := range l.byRack {
+		if rack := l.byRack[(turn+i)%len(l.byRack)]; len(ids) < int(factor) && rack[0].rack != l.nodes[first].rack {
+			ids = append(ids, rack[turn%len(rack)].id)
+		}
+	}
+	for i := 1; len(ids) < int(factor); i++ {
+		if id := l.nodes[(first+i)%len(l.nodes)].id; i >= len(l.nodes) || !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
 	}
 	return ids
+}
+
+// replicaIn returns the replica in a rack of a partition that this broker leads.
+func (l brokerList) replicaIn(rack string, partition int32, factor int16) (id int32, found bool) {
+	for _, id := range l.replicasOf(l.self.id, partition, factor) {
+		if slices.ContainsFunc(l.nodes, func(n node) bool { return n.id == id && n.rack == rack }) {
+			return id, true
+		}
+	}
+	return 0, false
 }
 
 // AlterPartitionReassignments changes the number of replicas that a topic is shown with, for all its partitions. The balancer
@@ -81,8 +135,9 @@ func changeFactor(ctx context.Context, c *client, t *kmsg.AlterPartitionAssignme
 	}
 	policies := c.front.core.Catalog.Policies
 	own, _, err := policies.PoliciesOfTopic(ctx, info.Name)
+	shown := topicconfig.ReplicationFactor(&own, c.front.defaultFactor(c.front.brokers(ctx, c.listener)))
 	switch {
-	case err != nil, factor == 0, factor == int(topicconfig.ReplicationFactor(&own, c.front.own.ReplicationFactor)):
+	case err != nil, factor == 0, factor == int(shown):
 		return err
 	case !mayChange:
 		return fmt.Errorf("%w, and the request forbids to change it", errBadReplication)

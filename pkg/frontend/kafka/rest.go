@@ -27,7 +27,8 @@ func (f *Frontend) ForREST() *kafkaadmin.Service {
 		},
 		Topics: &restTopics{Catalog: records, Limits: f.configLimits(), CheckNewName: checkNewName,
 			ConfigsOf: f.configsOf},
-		Shares: f.shares,
+		Shares:     f.shares,
+		ServeRelay: f.serveRelay,
 		Locate: func(ctx context.Context, groupID string) (ownership.Location, error) {
 			return f.bundles.Locate(ctx, coordinator.TopicOf(groupID), false)
 		},

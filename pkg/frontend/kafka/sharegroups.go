@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/frontend/kafka/sharing"
 	"geminga/pkg/kafkalog/kafkareaders"
 	"geminga/pkg/kafkalog/offsetlog"
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/security/quota"
@@ -50,6 +51,7 @@ func handleShareFetch(ctx context.Context, c *fetcher, req *kmsg.ShareFetchReque
 	req.MaxBytes = c.quota.limitFetch(req.MaxBytes)
 	f := &shareFetched{kmsg.NewPtrShareFetchResponse(), c.front.shares.Fetch(ctx, shareClient{c}, req)}
 	f.ThrottleMillis = c.quota.spend(quota.Consumer, f.result.Bytes)
+	c.front.core.Options.Traffic.Add(traffic.Consume, "", f.result.Bytes)
 	return f
 }
 

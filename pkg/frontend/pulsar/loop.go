@@ -6,6 +6,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
 	"geminga/pkg/topics/replication"
@@ -39,9 +40,10 @@ const maxKept = 4096
 //
 // Receipts are written before close notices, so a client gets a producer's receipts before it learns that the producer is closed.
 type outbox struct {
-	loop  *eventloop.Loop
-	bytes atomic.Int64 // of payloads in deliveries, until they are in buffers of connections
-	mu    struct {
+	loop    *eventloop.Loop
+	traffic *traffic.Meter
+	bytes   atomic.Int64 // of payloads in deliveries, until they are in buffers of connections
+	mu      struct {
 		sync.Mutex
 		outboxItems
 		posted bool
@@ -56,6 +58,7 @@ type outboxItems struct {
 }
 
 func (s *Frontend) setUpOutbox(o *outbox) {
+	o.traffic = s.opts.Traffic
 	for _, items := range []*outboxItems{&o.mu.outboxItems, &o.taken} {
 		items.receipts.free, items.deliveries.free = &s.receipts, &s.deliveries
 	}
@@ -97,7 +100,11 @@ func (o *outbox) Run() {
 	o.mu.posted = false
 	o.mu.Unlock()
 	o.taken.receipts.drain(writeReceipts)
-	o.taken.deliveries.drain(func(ds []delivery) { o.bytes.Add(-writeDeliveries(ds)) })
+	o.taken.deliveries.drain(func(ds []delivery) {
+		bytes := writeDeliveries(ds)
+		o.bytes.Add(-bytes)
+		o.traffic.Add(traffic.Consume, "", int(bytes))
+	})
 	for i := range o.taken.closings {
 		c := &o.taken.closings[i]
 		c.c.topicClosed(c.what, c.id)

@@ -2,6 +2,8 @@ package offsetlog
 
 import (
 	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/log/managedledger"
+	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -29,6 +31,18 @@ type Fetched struct {
 	limit int64 // Stable or End
 	from  hint  // of Entries[0]
 	gap   bool  // the only entry is no stored one
+
+	view  *managedledger.View // nil: the entries are not stored as they are here
+	index int64               // of Entries[0] in the view
+}
+
+// Location returns where the entries are stored. It reports false for those that the read has made or changed: a gap, a message
+// joined from chunks, or entries from before the topic had offsets.
+func (f *Fetched) Location() (sharedlog.Location, bool) {
+	if f.view == nil || f.gap {
+		return sharedlog.Location{}, false
+	}
+	return f.view.Locate(f.index)
 }
 
 // IsGap reports that the only entry is no stored one: compaction or a restore has left nothing from the offset to the end.
@@ -162,13 +176,19 @@ func (r *request) fetch(f Fetched, i int64, maxBytes int, done func(Fetched, err
 		f.from.compacted, f.from.index = r.view.Compacted.ID, i
 	}
 	limits := ledger.Limits{Entries: maxEntries, Bytes: max(1, maxBytes)}
-	if entries := r.view.Cached(i, limits); len(entries) > 0 {
+	join := func(entries []ledger.Entry) {
+		if !kafkabatch.IsLastChunk(entries[0].Payload.Data) {
+			f.view, f.index = &r.view, i
+		}
 		r.joinChunks(i, entries, finish)
+	}
+	if entries := r.view.Cached(i, limits); len(entries) > 0 {
+		join(entries)
 		return
 	}
 	r.readStored(i, limits, func(entries []ledger.Entry) {
 		r.cacheForOthers(i, entries)
-		r.joinChunks(i, entries, finish)
+		join(entries)
 	})
 }
 

@@ -165,6 +165,14 @@ func (v *View) Fetch(i int64, max ledger.Limits, done func([]ledger.Entry, error
 	})
 }
 
+// Locate returns where entry i is stored. It reports false for one that Fetch does not return as it is stored.
+func (v *View) Locate(i int64) (sharedlog.Location, bool) {
+	if !v.InLog(i) {
+		return sharedlog.Location{Ledger: v.Compacted.Ledger(), Entry: ledger.EntryID(i), Compacted: true}, true
+	}
+	return v.log.Locate(v.Position(i)), !v.numbered(i)
+}
+
 // CopyOf returns the Copy of the ledger that has a position, or nil.
 func (v *View) CopyOf(p ledger.Position) *ledgerlist.Copy {
 	return v.log.Segments[v.log.Find(p.Ledger)].Copy

@@ -51,6 +51,9 @@ var (
 	subscriptionAuthModeNames = []string{"None", "Prefix"}
 )
 
+// maxRacksBytes bounds PreferredRacks, which load reports repeat for each bundle.
+const maxRacksBytes = 256
+
 // MaxPartitions is the most that a topic can have.
 const MaxPartitions = 10_000
 
@@ -64,6 +67,8 @@ func (p *Policies) Check(cluster string) error {
 		among("subscriptionAuthMode", subscriptionAuthModeNames, cmp.Or(p.SubscriptionAuthMode, "None")),
 		atLeast(p.SubscriptionExpiration, 0, "Invalid value for subscription expiration time"),
 		p.checkNumbers(),
+		refuseIf(len(p.PreferredRacks) > maxRacksBytes, ErrOutOfRange, "preferredRacks has more than %d bytes", maxRacksBytes),
+		refuseIf(strings.ContainsAny(p.PreferredRacks, `[]"`), ErrMalformed, "preferredRacks must be names with commas, such as a,b"),
 		p.Retention.check(), p.checkQuotas(), p.checkRates(), p.InactiveTopics.check(), p.DelayedDelivery.check(),
 		p.AutoTopicCreation.check(), p.Persistence.check(), p.Permissions.check(),
 		refuseIf(len(p.Replication) > 0 && !slices.Contains(p.Replication, cluster), ErrOutOfRange,

@@ -16,6 +16,8 @@ type Descriptor struct {
 	Key Key
 	// Namespace and Topic are the routes at those levels. With the zero Route, the level does not have the policy.
 	Namespace, Topic Route
+	// NotInPulsar marks a policy that only Geminga has. A migration leaves it alone.
+	NotInPulsar bool
 	// Description is for the manual of the REST API and for the console.
 	Description string
 

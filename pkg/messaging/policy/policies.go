@@ -52,6 +52,8 @@ type Policies struct {
 	Properties  map[string]string `json:"properties,omitempty"`
 	Permissions Permissions       `json:"auth_policies,omitzero"`
 
+	PreferredRacks string `json:"preferredRacks,omitempty"` // see ParseRacks
+
 	Kafka *KafkaTopic `json:"kafkaTopic,omitempty"`
 
 	// AutoScale has the fields of layout.Rules that are set. It is a map so that the levels are merged field by field.

@@ -349,6 +349,13 @@ func clientPolicies() []Descriptor {
 			Title:       "Subscription names", Command: "subscription-auth-mode",
 			Parts: []Part{choice("Subscription names", options(subscriptionAuthModeNames...)...)},
 		},
+		{
+			Field:     func(p *Policies) any { return &p.PreferredRacks },
+			Namespace: post("preferredRacks"), NotInPulsar: true,
+			Description: "the racks, separated by commas, whose brokers serve the topics for as long as one of them runs",
+			Title:       "Preferred racks", Command: "preferred-racks",
+			Parts: []Part{{Type: TypeText, Label: "Racks, separated by commas"}},
+		},
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"math"
+	"strings"
 	"time"
 )
 
@@ -161,4 +162,14 @@ func (m Map[V]) MarshalJSON() ([]byte, error) {
 		return []byte("{}"), nil
 	}
 	return json.Marshal(map[string]V(m))
+}
+
+// ParseRacks returns the names in a list with commas, such as Policies.PreferredRacks.
+func ParseRacks(list string) (racks []string) {
+	for rack := range strings.SplitSeq(list, ",") {
+		if rack = strings.TrimSpace(rack); rack != "" {
+			racks = append(racks, rack)
+		}
+	}
+	return racks
 }

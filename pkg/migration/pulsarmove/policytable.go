@@ -48,7 +48,7 @@ func makePolicyTable() (table []policy) {
 	special := specialCases()
 	for _, d := range descriptors.All() {
 		p, isSpecial := special[d.Name()]
-		if d.Title == "" && !isSpecial {
+		if d.Title == "" && !isSpecial || d.NotInPulsar {
 			continue
 		}
 		p.ofNamespace, p.ofTopic = routeOf(d.Namespace), routeOf(d.Topic)

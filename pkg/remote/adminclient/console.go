@@ -218,6 +218,7 @@ type Latency struct {
 type Broker struct {
 	Name    string `json:"name"`
 	Version string `json:"version"`
+	Rack    string `json:"rack,omitempty"`
 	Leader  bool   `json:"leader"`
 	Error   string `json:"error,omitempty"`
 	Ready   bool   `json:"ready"`
@@ -239,6 +240,7 @@ type Broker struct {
 type Bookie struct {
 	ID          string `json:"id"`
 	Address     string `json:"address"`
+	Rack        string `json:"rack,omitempty"`
 	State       string `json:"state"` // writable, read_only or silent
 	Leaving     bool   `json:"leaving"`
 	RoomBytes   int64  `json:"roomBytes"`

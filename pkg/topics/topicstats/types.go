@@ -33,6 +33,7 @@ type Topic struct {
 	TopicEpoch                           uint64  `json:"topicEpoch,omitempty"`
 	DeduplicationStatus                  string  `json:"deduplicationStatus"`
 	OwnerBroker                          string  `json:"ownerBroker,omitempty"`
+	OwnerRack                            string  `json:"ownerRack,omitempty"`
 	TopicCreationTimeStamp               int64   `json:"topicCreationTimeStamp"`
 	LastPublishTimeStamp                 int64   `json:"lastPublishTimeStamp"`
 	OngoingTxnCount                      int64   `json:"ongoingTxnCount"`

@@ -22,6 +22,7 @@ const partTimeout = time.Second
 // Sources are where the figures come from.
 type Sources struct {
 	Version   func() string
+	Rack      string
 	Counters  func() stats.Counters
 	Readiness func(context.Context) health.Readiness
 	Storage   func() Storage            // nil: bookies are not shown

@@ -14,6 +14,7 @@ import (
 // Pulse is what a broker says of itself.
 type Pulse struct {
 	Version string `json:"version"`
+	Rack    string `json:"rack,omitempty"`
 	health.Readiness
 	StartedAt   int64   `json:"startedAt"`
 	Cores       int     `json:"cores"`
@@ -63,7 +64,7 @@ func (o *Overview) PulseHere(ctx context.Context) Pulse {
 	ctx, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
 	before := o.meter.base(o.from.Counters())
-	p := Pulse{Version: o.from.Version(), Readiness: o.from.Readiness(ctx)}
+	p := Pulse{Version: o.from.Version(), Rack: o.from.Rack, Readiness: o.from.Readiness(ctx)}
 	<-time.After(firstWindow - time.Since(before.At))
 	now := o.from.Counters()
 	seconds := now.At.Sub(before.At).Seconds()

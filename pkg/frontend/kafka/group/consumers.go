@@ -70,6 +70,7 @@ type consumers struct {
 	*group
 	epoch   int32
 	members map[string]*consumer
+	racks   groupRacks
 }
 
 type consumer struct {
@@ -196,7 +197,7 @@ func (c *consumers) nextEpoch(now time.Time) {
 	c.epoch++
 	c.membersChanged(now)
 	members := inOrder(c.members)
-	for i, target := range assignorTable[c.assignor()](members) {
+	for i, target := range c.assign(now, members) {
 		if m := members[i]; !slices.Equal(m.target, target) {
 			m.target = target
 			c.store(m)

@@ -16,6 +16,7 @@ type ConsumerHeartbeat struct {
 	RebalanceTimeout time.Duration
 	Subscription     Subscription // always whole
 	Topics           []Topic      // what the subscription stands for now
+	LeaderRacks      LeaderRacks  // of Topics; may be nil
 	Owned            []Partition
 	HasOwned         bool
 	Full             bool   // the client has sent every field, as it does when it may have missed an answer
@@ -151,7 +152,8 @@ func (c *consumers) advance(now time.Time, m *consumer, r *ConsumerHeartbeat) Co
 	m.topics = slices.Compact(slices.SortedFunc(slices.Values(r.Topics), func(a, b Topic) int {
 		return cmp.Compare(a.Name, b.Name)
 	}))
-	if m.isNew || m.assignor != before.assignor || !slices.Equal(m.topics, before.topics) {
+	c.noteLeaderRacks(r.LeaderRacks)
+	if m.isNew || m.assignor != before.assignor || !slices.Equal(m.topics, before.topics) || c.leadersHaveMoved(now) {
 		m.isNew = false
 		c.nextEpoch(now)
 	}

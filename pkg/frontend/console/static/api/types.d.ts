@@ -141,6 +141,7 @@ export interface Latency {
 export interface Broker extends Rates {
   name: string;
   version: string;
+  rack?: string;
   leader: boolean;
   error?: string;
   ready: boolean;
@@ -165,6 +166,7 @@ export interface AbsentBroker {
 export interface Bookie {
   id: string;
   address: string;
+  rack?: string;
   state: 'writable' | 'read_only' | 'silent';
   leaving: boolean;
   roomBytes: number;

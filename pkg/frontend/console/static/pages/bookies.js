@@ -26,7 +26,7 @@ function bookieTable(rows) {
     rows,
     key: ({ id }) => id,
     columns: [
-      { title: 'Bookie', kind: 'main', cell: (b) => [h('strong', {}, b.id), ' ', h('small', {}, b.address)] },
+      { title: 'Bookie', kind: 'main', cell: (b) => [h('strong', {}, b.id), ' ', h('small', {}, b.rack ? `${b.address}, ${b.rack}` : b.address)] },
       { title: 'State', cell: (b) => [status(...states[b.state]), ' ', b.leaving && badge('leaving', 'warn')] },
       { title: 'Disk', kind: 'text', cell: disks },
       { title: 'Stored', kind: 'number wide', cell: (b) => figure(b.storedBytes, bytes) },

@@ -15,7 +15,7 @@ import { forbidden } from './missing.js';
  * @param {number} traffic of all brokers, in messages a second
  */
 function brokerCard(b, traffic) {
-  const title = [b.name, b.leader && badge('leader', 'accent')];
+  const title = [b.name, b.rack && badge(b.rack), b.leader && badge('leader', 'accent')];
   if (b.error) return card(title, status('No answer', 'bad'), h('div', { class: 'card-body' }, notice('bad', sentence(b.error))));
   return card(title, b.ready ? status('Ready', 'good') : status('Not ready', 'bad'), h('div', { class: 'card-body grid' },
     b.reasons?.map(({ reason }) => notice('bad', sentence(reason))),

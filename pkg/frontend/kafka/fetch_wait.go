@@ -1,0 +1,59 @@
+package kafka
+
+import (
+	"context"
+	"time"
+
+	"geminga/pkg/kafkalog/offsetlog"
+)
+
+// await reports whether a partition has got more before the time is over. One whose topic has closed gets its error.
+func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) {
+	woken, waiters := make(chan struct{}, 1), make([]offsetlog.Waiter, len(f.partitions))
+	wake := func() {
+		select {
+		case woken <- struct{}{}:
+		default:
+		}
+	}
+	for i := range f.partitions {
+		p := &f.partitions[i]
+		if p.pause > 0 {
+			defer time.AfterFunc(p.pause, wake).Stop()
+			continue
+		}
+		if p.waitsForStore {
+			stop := make(chan struct{})
+			defer close(stop)
+			go wakeWhenRead(p.reader.ahead, wake, stop)
+			continue
+		}
+		if p.nearby != nil && len(p.batches) > 0 { // it gets one answer of the owner in each Fetch
+			continue
+		}
+		waiters[i].Wake, waiters[i].Committed = wake, p.committed
+		if p.source().Wait(&waiters[i], p.offset) {
+			continue
+		}
+		wake()
+		if p.nearby == nil && p.reader.log.Tail().Limit(p.committed) <= p.offset {
+			p.err = offsetlog.ErrClosed
+		}
+	}
+	var restingWoken <-chan struct{}
+	if f.session != nil {
+		restingWoken = f.session.Woken()
+	}
+	select {
+	case <-woken:
+		more = true
+	case <-restingWoken:
+		more = true
+	case <-over:
+	case <-ctx.Done():
+	}
+	for i := range f.partitions {
+		f.partitions[i].source().Cancel(&waiters[i])
+	}
+	return more
+}

@@ -1,0 +1,122 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+
+	"geminga/pkg/broker/ownership"
+	"geminga/pkg/frontend/kafka/relay"
+	"geminga/pkg/kafkalog/offsetlog"
+	"geminga/pkg/observe/traffic"
+	"geminga/pkg/security/authz"
+	"geminga/pkg/sys/jobs"
+)
+
+// This file is the part of a Fetch that serves a consumer in this broker's rack with partitions that are owned in another rack.
+// nearby_reader.go gets their records, and nearby_owner.go is the owner's part.
+
+// nearbyPartitions are those that a connection reads through this broker. It is used like the rest of the fetcher.
+type nearbyPartitions struct {
+	byKey  map[partitionKey]*nearbyReader
+	grants int64 // Authorizer.GrantChanges when they were opened
+	budget *nearbyBudget
+}
+
+// known returns the reader of a partition that the connection reads through this broker already, or nil.
+func (n *nearbyPartitions) known(key partitionKey) *nearbyReader { return n.byKey[key] }
+
+// forgetIfOutdated makes the next Fetch check the permissions again.
+func (n *nearbyPartitions) forgetIfOutdated(grants int64) {
+	if grants != n.grants || len(n.byKey) > maxReaders {
+		for key := range n.byKey {
+			n.forget(key)
+		}
+		n.grants = grants
+	}
+}
+
+func (n *nearbyPartitions) forget(key partitionKey) {
+	n.byKey[key].close()
+	delete(n.byKey, key)
+}
+
+// openNearby gives readers to those of the partitions that are owned in another rack. The others keep their error.
+// ctx is that of the connection.
+func (f *fetched) openNearby(ctx context.Context, c *fetcher, elsewhere []*fetchedPartition) {
+	if len(elsewhere) == 0 {
+		return
+	}
+	if c.nearby.byKey == nil {
+		c.nearby.byKey, c.nearby.budget = map[partitionKey]*nearbyReader{}, newNearbyBudget()
+	}
+	live := c.front.nodes.live(ctx, c.listener)
+	jobs.All(len(elsewhere), func(i int) { elsewhere[i].nearby = c.newNearbyReader(ctx, f.keyOf(elsewhere[i].wanted), live) })
+	for _, p := range elsewhere {
+		if p.nearby != nil {
+			p.err, c.nearby.byKey[f.keyOf(p.wanted)] = nil, p.nearby
+		}
+	}
+}
+
+// newNearbyReader returns nil unless the client may read the partition, and its owner is in another rack. The owner checks no
+// permission of the client.
+func (c *fetcher) newNearbyReader(ctx context.Context, key partitionKey, live map[string]node) *nearbyReader {
+	core := c.front.core
+	lookup, cancel := context.WithTimeout(ctx, ownerPatience)
+	defer cancel()
+	t, err := c.describeRef(lookup, key.topic, authz.Consume, nil)
+	name, badIndex := partitionName(t, key.index)
+	if err != nil || badIndex != nil || c.authorize(lookup, authz.OnTopic(authz.Consume, name, "")) != nil {
+		return nil
+	}
+	at, err := core.Owners.Lookups.Locate(lookup, name, false)
+	owner := live[at.Service().Any()]
+	if err != nil || !at.Owned || traffic.Between(core.Options.Rack, owner.rack) != traffic.OtherRack {
+		return nil
+	}
+	return &nearbyReader{
+		ctx: ctx, front: c.front, budget: c.nearby.budget, name: name, owner: owner, ownerURL: at.Web().For(core.Options.PeerTLS),
+		consumer: relay.Consumer{
+			Topic: key.topic.name, TopicID: key.topic.id, Partition: key.index,
+			ClientID: c.clientID, Software: c.software, Address: c.remote,
+		},
+	}
+}
+
+// isOwnedElsewhere reports whether an error of openReaders leaves a partition to openNearby.
+func (f *fetched) isOwnedElsewhere(c *fetcher, err error) bool {
+	return c.front.relay != nil && f.locality(c) == traffic.SameRack && errors.Is(err, ownership.ErrNotOwner)
+}
+
+// readNearby adds the next answer of the owner to a partition, if it has come and fits.
+func (f *fetched) readNearby(p *fetchedPartition) {
+	if p.err != nil || p.offset != p.wanted.Offset {
+		return
+	}
+	most := min(maxFetch, int(f.request.MaxBytes))
+	want := relay.Request{Offset: p.offset, MaxBytes: int32(max(1, min(p.limit, most))), Committed: p.committed}
+	got, fits := p.nearby.take(want, func(bytes int) bool { return f.bytes == 0 || f.bytes+bytes <= most })
+	p.start, p.stable, p.end = p.nearby.ends.Start, p.nearby.ends.Stable, p.nearby.ends.End
+	switch {
+	case got == nil:
+		f.full = f.full || !fits
+	case errors.Is(got.err, offsetlog.ErrOutOfRange): // only the owner tells a consumer that its position is lost
+		f.sendTo(p, p.nearby.owner.id)
+	case got.err != nil: // the consumer looks the leader up, and learns the cause there
+		p.err, f.failed = ownership.ErrNotOwner, true
+	default:
+		p.batches, p.bytes, p.offset, p.endsInGap = got.batches, got.Bytes, got.Next, got.EndsInGap
+		for _, t := range got.Aborted {
+			p.aborted.listed = append(p.aborted.listed, abortedTransaction{t.Producer, t.First})
+		}
+		f.bytes, f.passed = f.bytes+got.Bytes, f.passed || got.EndsInGap
+		f.full = f.full || got.Next < (offsetlog.Tail{Stable: got.Stable, End: got.End}).Limit(p.committed)
+	}
+}
+
+// finishNearby closes the reader of a partition whose consumer has to go elsewhere.
+func (p *fetchedPartition) finishNearby(c *fetcher, key partitionKey) {
+	if (p.err != nil || p.preferred != nil) && c.nearby.known(key) == p.nearby {
+		c.nearby.forget(key)
+	}
+}

@@ -1,0 +1,217 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"geminga/pkg/frontend/kafka/fetchsession"
+	"geminga/pkg/frontend/kafka/relay"
+	"geminga/pkg/kafkalog/offsetlog"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/observe/traffic"
+	"geminga/pkg/schemas/schemabridge"
+	"geminga/pkg/storage/ledger"
+)
+
+// keepUntaken is how long records wait for a consumer's next Fetch. They are read again if it comes later, so that it does not get
+// what has been deleted since.
+const keepUntaken = 30 * time.Second
+
+// nearbyReader reads one partition for one connection from its owner, in the background. Its methods are called by the
+// connection's Fetch.
+type nearbyReader struct {
+	// These never change.
+	ctx      context.Context // of the connection
+	front    *Frontend
+	budget   *nearbyBudget
+	name     naming.TopicName
+	owner    node
+	ownerURL string
+	consumer relay.Consumer
+
+	ends   fetchsession.Ends // as the owner has last told them
+	stream *nearbyStream     // nil: none has begun
+}
+
+// nearbyStream is a series of reads, each from where the one before has ended. A seek replaces it.
+type nearbyStream struct {
+	*nearbyReader
+	ctx    context.Context
+	cancel context.CancelFunc
+	next   relay.Request // used by the Fetch
+
+	// Only the running read uses these.
+	handle *relay.Handle
+	marker *schemabridge.Marker
+
+	mu      sync.Mutex // guards the rest
+	reading bool
+	ready   *nearbyResult
+	waiter  *offsetlog.Waiter
+}
+
+// nearbyResult is an answer of the owner with its batches.
+type nearbyResult struct {
+	relay.Answer
+	batches []ledger.Payload
+	err     error
+
+	reserved int64 // of the budget
+	expiry   *time.Timer
+}
+
+// take returns the result of a read from the wanted offset, if that has ended and fits. It begins a read if none is under way.
+func (r *nearbyReader) take(want relay.Request, fits func(bytes int) bool) (_ *nearbyResult, fitted bool) {
+	if s := r.stream; s == nil || s.next.Offset != want.Offset || s.next.Committed != want.Committed {
+		r.close()
+		r.stream, r.ends = &nearbyStream{nearbyReader: r, next: want}, fetchsession.Ends{Start: -1, Stable: -1, End: -1}
+		r.stream.ctx, r.stream.cancel = context.WithCancel(r.ctx)
+		context.AfterFunc(r.stream.ctx, r.stream.discard)
+	}
+	s := r.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	got := s.ready
+	if got != nil && !fits(got.Bytes) {
+		r.budget.keep(s)
+		return nil, false
+	}
+	if got != nil {
+		s.handOverLocked()
+		if got.err != nil {
+			return got, true
+		}
+		r.ends = fetchsession.Ends{Start: got.Start, Stable: got.Stable, End: got.End}
+		s.next.Offset, s.next.Waits = got.Next, true // the first read does not wait, so that the consumer learns the ends
+		if got.Next != want.Offset {
+			return got, true
+		}
+	}
+	if !s.reading {
+		s.reading, s.next.MaxBytes = true, want.MaxBytes
+		go s.run(s.next)
+	}
+	return nil, true
+}
+
+// close ends the read that is under way, and drops its result.
+func (r *nearbyReader) close() {
+	if r.stream != nil {
+		r.stream.cancel()
+	}
+}
+
+// Wait implements fetchsession.Log: it has w woken when a read ends. It returns false if none is under way.
+func (r *nearbyReader) Wait(w *offsetlog.Waiter, _ int64) bool {
+	s := r.stream
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reading {
+		s.waiter = w
+	}
+	return s.reading
+}
+
+// Cancel implements fetchsession.Log.
+func (r *nearbyReader) Cancel(w *offsetlog.Waiter) {
+	if s := r.stream; s != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.waiter == w {
+			s.waiter = nil
+		}
+	}
+}
+
+// run makes one read, and wakes the Fetch that waits for it.
+func (s *nearbyStream) run(req relay.Request) {
+	got := &nearbyResult{}
+	if got.err = s.read(req, got); got.err != nil {
+		got.Answer = relay.Answer{}
+		s.front.log.Debug("a Kafka consumer goes back to the owner of a partition", "topic", s.name, "reason", got.err)
+	}
+	s.mu.Lock()
+	s.reading, s.ready = false, got
+	got.expiry = time.AfterFunc(keepUntaken, s.discard)
+	s.budget.keep(s)
+	waiter := s.waiter
+	s.waiter = nil
+	s.mu.Unlock()
+	if s.ctx.Err() != nil {
+		s.discard()
+	}
+	if waiter != nil {
+		waiter.Wake()
+	}
+}
+
+func (s *nearbyStream) read(req relay.Request, got *nearbyResult) error {
+	if err := s.ask(req, got); err != nil || len(got.Excerpts) == 0 && !got.NeedsBytes {
+		return err
+	}
+	size := got.Bytes
+	if got.NeedsBytes {
+		size = int(req.MaxBytes)
+	}
+	var err error
+	if got.reserved, err = s.budget.reserve(s.ctx, size); err != nil {
+		return err
+	}
+	if !got.NeedsBytes {
+		if got.batches, err = s.readExcerpts(&got.Answer); err == nil {
+			return nil
+		}
+		s.front.log.Debug("records are fetched from the owner of a partition", "topic", s.name, "reason", err)
+	}
+	req.WithBytes, req.Waits = true, false
+	if err := s.ask(req, got); err != nil || got.Bytes == 0 {
+		return err
+	}
+	got.batches = []ledger.Payload{{Data: got.Batches}}
+	s.front.core.Options.Traffic.Add(traffic.Relay, s.owner.rack, got.Bytes)
+	return nil
+}
+
+func (s *nearbyStream) ask(req relay.Request, got *nearbyResult) (err error) {
+	if s.handle == nil {
+		if s.handle, err = s.front.relay.Open(s.ctx, s.ownerURL, s.consumer); err != nil {
+			return err
+		}
+	}
+	switch got.Answer, err = s.handle.Read(req); {
+	case err != nil || got.Code == 0:
+		return err
+	case got.Code == codeOffsetOutOfRange:
+		return offsetlog.ErrOutOfRange
+	}
+	return fmt.Errorf("the owner has answered with Kafka's error %d", got.Code)
+}
+
+func (s *nearbyStream) readExcerpts(a *relay.Answer) ([]ledger.Payload, error) {
+	core := s.front.core
+	if s.marker == nil {
+		s.marker = core.Catalog.Schemas.Bridge.NewMarker(s.name)
+	}
+	return relay.Storage{Bookies: core.Bookies, Archive: core.Stores.Reader()}.Batches(s.ctx, a, s.marker)
+}
+
+// discard drops the result that waits, if there is one. The next Fetch reads it again.
+func (s *nearbyStream) discard() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if got := s.ready; got != nil {
+		s.handOverLocked()
+		relay.Release(got.batches)
+	}
+}
+
+func (s *nearbyStream) handOverLocked() {
+	s.ready.expiry.Stop()
+	s.budget.release(s, s.ready.reserved)
+	s.ready = nil
+}

@@ -1,0 +1,154 @@
+package relay
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"geminga/pkg/sys/jobs"
+)
+
+// A broker that cannot be reached is dialled again after redialAfter. Until then Open fails at once.
+const dialTimeout, redialAfter = 2 * time.Second, time.Second
+
+// Client has a broker's links to the owners of partitions. It is safe for concurrent use.
+type Client struct {
+	ctx  context.Context
+	http *http.Client
+	log  *slog.Logger
+
+	mu    sync.Mutex
+	byURL map[string]*ownerLink
+}
+
+// NewClient returns a client whose links end with ctx. peers has the credentials and the TLS for other brokers.
+func NewClient(ctx context.Context, peers *http.Client, log *slog.Logger) *Client {
+	return &Client{ctx: ctx, http: peers, log: log, byURL: map[string]*ownerLink{}}
+}
+
+// ownerLink is the nearby broker's end of a link.
+type ownerLink struct {
+	dialled chan struct{} // closed when link or err is set
+	link    *link
+	err     error
+
+	mu      sync.Mutex
+	last    uint64
+	handles map[uint64]*Handle
+}
+
+// Handle is one consumer of one partition at its owner. It is for one goroutine at a time.
+type Handle struct {
+	ctx     context.Context
+	owner   *ownerLink
+	id      uint64
+	answers chan Answer // capacity 1
+	// Close ends the handle. Any goroutine may call it, also repeatedly.
+	Close context.CancelFunc
+}
+
+// Open returns a handle at the broker with a web URL. It lasts until it is closed, ctx ends, or the link breaks.
+func (c *Client) Open(ctx context.Context, webURL string, who Consumer) (*Handle, error) {
+	o := c.linkTo(webURL)
+	if !jobs.Receive(ctx, o.dialled) {
+		return nil, ctx.Err()
+	}
+	if o.err != nil {
+		return nil, o.err
+	}
+	h := &Handle{owner: o, answers: make(chan Answer, 1)}
+	h.ctx, h.Close = context.WithCancel(ctx)
+	o.mu.Lock()
+	o.last++
+	h.id, o.handles[o.last] = o.last, h
+	o.mu.Unlock()
+	o.link.send(&frame{kind: openFrame, handle: h.id, consumer: who})
+	context.AfterFunc(h.ctx, h.closed)
+	return h, nil
+}
+
+func (h *Handle) closed() {
+	h.owner.mu.Lock()
+	defer h.owner.mu.Unlock()
+	delete(h.owner.handles, h.id)
+	if h.owner.link.ctx.Err() == nil {
+		h.owner.link.send(&frame{kind: closeFrame, handle: h.id})
+	}
+}
+
+// Read waits for the owner's answer. After an error the handle is of no use.
+func (h *Handle) Read(r Request) (Answer, error) {
+	l := h.owner.link
+	h.owner.mu.Lock()
+	if h.owner.handles[h.id] != nil { // no request may follow the frame that closes the handle
+		l.send(&frame{kind: requestFrame, handle: h.id, request: r})
+	}
+	h.owner.mu.Unlock()
+	select {
+	case answer := <-h.answers:
+		return answer, nil
+	case <-h.ctx.Done():
+		return Answer{}, h.ctx.Err()
+	case <-l.ctx.Done():
+		return Answer{}, fmt.Errorf("the link to the owner has ended: %w", context.Cause(l.ctx))
+	}
+}
+
+func (c *Client) linkTo(webURL string) *ownerLink {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	o := c.byURL[webURL]
+	if o == nil {
+		o = &ownerLink{dialled: make(chan struct{}), handles: map[uint64]*Handle{}}
+		c.byURL[webURL] = o
+		go c.run(webURL, o)
+	}
+	return o
+}
+
+func (c *Client) run(webURL string, o *ownerLink) {
+	o.link, o.err = c.dial(webURL)
+	close(o.dialled)
+	if o.err != nil {
+		c.log.Warn("cannot reach the owner of partitions for the Kafka consumers in this rack", "owner", webURL, "error", o.err)
+		_ = jobs.Pause(c.ctx, redialAfter) // either way the link is forgotten
+	} else if err := o.link.run(o.receive); c.ctx.Err() == nil {
+		c.log.Info("the link to the owner of partitions has ended", "owner", webURL, "reason", err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.byURL, webURL)
+}
+
+func (c *Client) dial(webURL string) (*link, error) {
+	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
+	defer cancel()
+	socket, _, err := websocket.Dial(ctx, webURL+Path, &websocket.DialOptions{HTTPClient: c.http}) //nolint:bodyclose // Dial does
+	if err != nil {
+		return nil, err
+	}
+	return newLink(c.ctx, socket), nil
+}
+
+func (o *ownerLink) receive(f *frame) error {
+	if f.kind != answerFrame {
+		return errMalformed
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	h := o.handles[f.handle]
+	if h == nil {
+		return nil // it was closed meanwhile
+	}
+	select {
+	case h.answers <- f.answer:
+		return nil
+	default:
+		return fmt.Errorf("%w: a second answer for handle %d", errMalformed, f.handle)
+	}
+}

@@ -1,0 +1,46 @@
+package model
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"geminga/pkg/frontend/kafka/relay"
+	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/security/auth"
+)
+
+// readNearby replaces the records of an answer with those that a broker in another rack would serve for the same request. It
+// leaves the answer alone where that broker would send the consumer back to the owner.
+func (w *world) readNearby(p *partition, asked kmsg.FetchRequestTopicPartition, answer *kmsg.FetchResponseTopicPartition) {
+	ctx, cancel := context.WithCancel(w.ctx())
+	defer cancel()
+	owner := w.kafka.OpenRelayed(ctx, auth.Identity{}, relay.Consumer{Topic: p.topic.name.Local, Partition: p.index})
+	request := relay.Request{Offset: asked.FetchOffset, MaxBytes: asked.PartitionMaxBytes, Committed: true}
+	a := owner.Read(request)
+	storage := relay.Storage{Bookies: w.broker.Bookies, Archive: w.broker.Stores.Reader()}
+	batches, err := storage.Batches(ctx, &a, w.broker.Catalog.Schemas.Bridge.NewMarker(p.name))
+	defer relay.Release(batches)
+	if errors.Is(err, relay.ErrDiffers) {
+		w.t.Fatalf("from offset %d of %s on, the entries of %+v give other batches", asked.FetchOffset, p.name.Local, a)
+	}
+	if a.NeedsBytes || err != nil {
+		request.WithBytes = true
+		a = owner.Read(request)
+	}
+	if a.Code != 0 || a.Next == asked.FetchOffset {
+		return
+	}
+	answer.RecordBatches, answer.AbortedTransactions = a.Batches, nil
+	for _, batch := range batches {
+		answer.RecordBatches = append(answer.RecordBatches, batch.Data...)
+	}
+	if a.EndsInGap {
+		answer.RecordBatches = append(answer.RecordBatches, kafkabatch.SkipBatch(a.Next)...)
+	}
+	for _, t := range a.Aborted {
+		answer.AbortedTransactions = append(answer.AbortedTransactions,
+			kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: t.Producer, FirstOffset: t.First})
+	}
+}
