@@ -360,7 +360,7 @@ func testEveryPolicy(t *testing.T, b broker) {
 		"max-message-size": "1MiB",
 		"deduplication":    "on", "deduplication-snapshot-interval": "5s", "delayed-delivery": "active=on tick=50ms max=1h",
 		"auto-topic-creation": "allow=on partitions=3", "auto-subscription-creation": "off", "subscription-types": "shared,key-shared",
-		"subscription-auth-mode": "prefix", "encryption-required": "on", "schema-compatibility": "backward-transitive",
+		"preferred-racks": "a,b", "subscription-auth-mode": "prefix", "encryption-required": "on", "schema-compatibility": "backward-transitive",
 		"schema-auto-update": "off",
 		"schema-validation":  "on", "replicator-dispatch-rate": "messages=7 bytes=unlimited per=1s",
 		"offload": "size=0 age=never lag=1h store=main",
