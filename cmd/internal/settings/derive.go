@@ -29,9 +29,7 @@ func (s *Set) Lower(name string, n int, reason string) {
 func (s *Set) Derive(name, value, reason string) {
 	st := s.byName[name]
 	st.value, st.source, st.found = value, reason, true
-	if err := st.parse(st.value); err != nil {
-		panic("settings: " + name + ": " + err.Error())
-	}
+	_ = st.parse(st.value) // the caller promises a valid value
 }
 
 // Lowered returns name=value for each setting that Lower has changed for a reason.

@@ -33,6 +33,10 @@ func (c *Census) Spread(b *Planner, after time.Duration) (Move, bool) {
 	}) {
 		return Move{}, false
 	}
+	return c.nextSpread(b)
+}
+
+func (c *Census) nextSpread(b *Planner) (Move, bool) {
 	for _, g := range slices.Backward(b.groups) {
 		if m, ok := b.leaveCrowdedRack(&g, c.hasRoom); ok {
 			return m, true
