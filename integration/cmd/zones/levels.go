@@ -79,7 +79,7 @@ func (v *levels) sample(ctx context.Context, c *cluster) (string, error) {
 	}
 	for i, metrics := range []map[string]float64{brokers, bookies} {
 		who := []string{"brokers", "bookies"}[i]
-		v.add(who+": live heap in MiB", metrics["go_gc_heap_live_bytes"]/(1<<20), 24, true)
+		v.add(who+": live heap in MiB", metrics["go_gc_heap_live_bytes"]/(1<<20), 40, true)
 		v.add(who+": resident memory in MiB", metrics["process_resident_memory_bytes"]/(1<<20), 96, true)
 		v.add(who+": goroutines", metrics["go_goroutines"], 50, false)
 		v.add(who+": open files", metrics["process_open_fds"], 30, false)

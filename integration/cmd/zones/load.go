@@ -153,7 +153,7 @@ func (l *load) createKafkaTopics(ctx context.Context, client *kgo.Client) error 
 		kafkaTopic: tiered, kafkaTxnTopic: tiered,
 		compactedTopic: {
 			"cleanup.policy": new("compact"), "segment.ms": new("15000"), "max.compaction.lag.ms": new("15000"),
-			"delete.retention.ms": retention,
+			"delete.retention.ms": retention, "retention.ms": retention, // the latter applies only to the original log
 		},
 	} {
 		_, err := kadm.NewClient(client).CreateTopic(ctx, partitions, 3, configs, topic)
