@@ -83,9 +83,9 @@ func (t callTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	r := &call{req.URL.Scheme + "://" + req.URL.Host, cancel}
 	t.calls.begin(r)
 	resp, err := t.next.RoundTrip(req.WithContext(ctx))
-	if err != nil {
+	if err != nil || resp.StatusCode == http.StatusSwitchingProtocols { // that body is a connection, which outlives the request
 		t.calls.end(r)
-		return nil, err
+		return resp, err
 	}
 	resp.Body = callBody{resp.Body, t.calls, r}
 	return resp, nil

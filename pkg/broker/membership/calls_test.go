@@ -3,6 +3,8 @@ package membership
 import (
 	"context"
 	"errors"
+	"io"
+	"net"
 	"net/http"
 	"os"
 	"sync/atomic"
@@ -37,7 +39,8 @@ func TestBrokerIsLostWithItsZone(t *testing.T) {
 				m.refuses(b)
 				m.noteSilentBookies(silentBookies, 3, []cluster.Member{b})
 			}
-			if synctest.Wait(); m.lostWithZone(b) != want {
+			synctest.Wait()
+			if m.lostWithZone(b) != want {
 				t.Errorf("%s: the broker counts as lost: %v", what, !want)
 			}
 		}
@@ -67,4 +70,24 @@ func TestBrokerIsLostWithItsZone(t *testing.T) {
 			t.Errorf("calls are still refused: %v", m.calls.lost)
 		}
 	})
+}
+
+type upgrades struct{ conn net.Conn }
+
+func (u upgrades) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusSwitchingProtocols, Body: u.conn}, nil
+}
+
+// Brokers relay Kafka's fetches over WebSocket.
+func TestUpgradedConnectionStaysWritable(t *testing.T) {
+	conn, _ := net.Pipe()
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://b:8080/relay", nil)
+	resp, err := new(Members).Transport(upgrades{conn}).RoundTrip(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if _, ok := resp.Body.(io.ReadWriteCloser); !ok {
+		t.Errorf("the body is a %T", resp.Body)
+	}
 }
