@@ -99,7 +99,7 @@ func (f *fetched) readUntil(ctx context.Context, c *fetcher, longest time.Durati
 	wait := time.NewTimer(longest)
 	defer wait.Stop()
 	for {
-		f.readAll(ctx, c.turn, cmp.Or(c.front.own.MaxFetchReading, maxFetchReading))
+		f.readAll(ctx, c, cmp.Or(c.front.own.MaxFetchReading, maxFetchReading))
 		if !f.wantsMore() || !f.await(ctx, wait.C) {
 			return
 		}
@@ -284,14 +284,14 @@ func (p *fetchedPartition) isBehind() bool {
 }
 
 // readAll begins with another partition in each turn, so that none starves.
-func (f *fetched) readAll(ctx context.Context, turn int, patience time.Duration) {
+func (f *fetched) readAll(ctx context.Context, c *fetcher, patience time.Duration) {
 	began := time.Now()
 	for i := range f.partitions {
 		f.overdue = f.bytes >= max(1, int(f.request.MinBytes)) && time.Since(began)-f.waitedForStore > patience
-		switch p := &f.partitions[(i+turn)%len(f.partitions)]; {
+		switch p := &f.partitions[(i+c.turn)%len(f.partitions)]; {
 		case p.preferred != nil:
 		case p.nearby != nil:
-			f.readNearby(p)
+			f.readNearby(c, p)
 		default:
 			f.read(ctx, p)
 		}

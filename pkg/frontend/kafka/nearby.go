@@ -20,6 +20,30 @@ type nearbyPartitions struct {
 	byKey  map[partitionKey]*nearbyReader
 	grants int64 // Authorizer.GrantChanges when they were opened
 	budget *nearbyBudget
+	failed map[partitionKey]nearbyFailures
+}
+
+// nearbyFailures counts the reads of a partition from one owner that have failed in a row.
+type nearbyFailures struct {
+	owner int32
+	count int
+}
+
+// maxNearbyFailures is how many reads fail before the consumer is sent to the owner by name. The first ones answer
+// NOT_LEADER_OR_FOLLOWER, since the owner is most likely gone. But some clients then ask here again, unless the leader has changed.
+const maxNearbyFailures = 4
+
+// keepsFailing counts a failed read.
+func (n *nearbyPartitions) keepsFailing(key partitionKey, owner int32) bool {
+	if n.failed == nil || len(n.failed) > maxReaders {
+		n.failed = map[partitionKey]nearbyFailures{}
+	}
+	now := nearbyFailures{owner, 1}
+	if before := n.failed[key]; before.owner == owner {
+		now.count += before.count
+	}
+	n.failed[key] = now
+	return now.count >= maxNearbyFailures
 }
 
 // known returns the reader of a partition that the connection reads through this broker already, or nil.
@@ -89,7 +113,7 @@ func (f *fetched) isOwnedElsewhere(c *fetcher, err error) bool {
 }
 
 // readNearby adds the next answer of the owner to a partition, if it has come and fits.
-func (f *fetched) readNearby(p *fetchedPartition) {
+func (f *fetched) readNearby(c *fetcher, p *fetchedPartition) {
 	if p.err != nil || p.offset != p.wanted.Offset {
 		return
 	}
@@ -102,9 +126,12 @@ func (f *fetched) readNearby(p *fetchedPartition) {
 		f.full = f.full || !fits
 	case errors.Is(got.err, offsetlog.ErrOutOfRange): // only the owner tells a consumer that its position is lost
 		f.sendTo(p, p.nearby.owner.id)
+	case got.err != nil && c.nearby.keepsFailing(f.keyOf(p.wanted), p.nearby.owner.id):
+		f.sendTo(p, p.nearby.owner.id)
 	case got.err != nil: // the consumer looks the leader up, and learns the cause there
 		p.err, f.failed = ownership.ErrNotOwner, true
 	default:
+		delete(c.nearby.failed, f.keyOf(p.wanted))
 		p.batches, p.bytes, p.offset, p.endsInGap = got.batches, got.Bytes, got.Next, got.EndsInGap
 		for _, t := range got.Aborted {
 			p.aborted.listed = append(p.aborted.listed, abortedTransaction{t.Producer, t.First})

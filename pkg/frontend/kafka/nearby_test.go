@@ -222,6 +222,22 @@ func TestAConsumerGetsItsRecordsWhateverFailsNearby(t *testing.T) {
 	}
 }
 
+// franz-go asks the same broker again after NOT_LEADER_OR_FOLLOWER, unless Metadata names another leader.
+func TestAConsumerThatStaysIsSentToTheOwner(t *testing.T) {
+	z := startTwoRacks(t, "t")
+	produce(z.owner.dial(), "t", batchOf("x"))
+	z.refusesLinks.Store(true)
+	c := z.nearby.dial()
+	var got []string
+	for range 4 {
+		got = append(got, outcome(t, c, fetchInRack("b", 0, "t")))
+	}
+	toOwner := fmt.Sprint("go to ", metadataOf(c, "t", false).Partitions[0].Leader, listed(t, nil))
+	if want := []string{"error 6", "error 6", "error 6", toOwner}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestANearbyBrokerChecksPermissions(t *testing.T) {
 	z := startTwoRacks(t, "t")
 	produce(z.owner.dial(), "t", batchOf("x"))
