@@ -36,7 +36,8 @@ func handleConsumerGroupHeartbeat(ctx context.Context, c *client, req *kmsg.Cons
 			resp.ErrorCode, resp.ErrorMessage = code, shortText(err)
 			return resp
 		}
-		if c.namesRack = c.namesRack || beat.Rack != ""; c.namesRack { // a client names it only in its first heartbeat
+		c.namesRack = c.namesRack || beat.Rack != ""
+		if c.namesRack { // a client names it only in its first heartbeat
 			beat.LeaderRacks = c.leaderRacksOf(ctx, beat.Topics)
 		}
 	}

@@ -55,7 +55,8 @@ func (b *nearbyBudget) endFetch() {
 	var unwanted []*nearbyStream
 	b.mu.Lock()
 	for s := range b.ready {
-		if b.ready[s]++; b.ready[s] > maxUnasked {
+		b.ready[s]++
+		if b.ready[s] > maxUnasked {
 			unwanted = append(unwanted, s)
 		}
 	}

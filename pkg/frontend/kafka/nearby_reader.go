@@ -131,7 +131,8 @@ func (r *nearbyReader) Cancel(w *offsetlog.Waiter) {
 // run makes one read, and wakes the Fetch that waits for it.
 func (s *nearbyStream) run(req relay.Request) {
 	got := &nearbyResult{}
-	if got.err = s.read(req, got); got.err != nil {
+	got.err = s.read(req, got)
+	if got.err != nil {
 		got.Answer = relay.Answer{}
 		s.front.log.Debug("a Kafka consumer goes back to the owner of a partition", "topic", s.name, "reason", got.err)
 	}
@@ -159,11 +160,13 @@ func (s *nearbyStream) read(req relay.Request, got *nearbyResult) error {
 		size = int(req.MaxBytes)
 	}
 	var err error
-	if got.reserved, err = s.budget.reserve(s.ctx, size); err != nil {
+	got.reserved, err = s.budget.reserve(s.ctx, size)
+	if err != nil {
 		return err
 	}
 	if !got.NeedsBytes {
-		if got.batches, err = s.readExcerpts(&got.Answer); err == nil {
+		got.batches, err = s.readExcerpts(&got.Answer)
+		if err == nil {
 			return nil
 		}
 		s.front.log.Debug("records are fetched from the owner of a partition", "topic", s.name, "reason", err)
@@ -179,7 +182,8 @@ func (s *nearbyStream) read(req relay.Request, got *nearbyResult) error {
 
 func (s *nearbyStream) ask(req relay.Request, got *nearbyResult) (err error) {
 	if s.handle == nil {
-		if s.handle, err = s.front.relay.Open(s.ctx, s.ownerURL, s.consumer); err != nil {
+		s.handle, err = s.front.relay.Open(s.ctx, s.ownerURL, s.consumer)
+		if err != nil {
 			return err
 		}
 	}

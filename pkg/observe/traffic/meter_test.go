@@ -3,16 +3,16 @@ package traffic
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"geminga/pkg/sys/selfreport"
+	"geminga/pkg/testkit/bubble"
 )
 
 func TestRecentRatesForgetOldTraffic(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m, err := NewMeter("a", noop.NewMeterProvider())
 		if err != nil {
 			t.Fatal(err)

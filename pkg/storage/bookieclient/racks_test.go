@@ -65,7 +65,8 @@ func TestWritersReturnOnceTheRackHasLedForAWhile(t *testing.T) {
 	}{{"b", 0, 0}, {"c", returnAfter, 0}, {"b", time.Second, 0}, {"b", returnAfter - 1, 0}, {"b", 1, 1}} {
 		report(step.leader, false)
 		now = now.Add(step.after)
-		if c.checkReturn(&since, now); far != step.moves || near != 0 {
+		c.checkReturn(&since, now)
+		if far != step.moves || near != 0 {
 			t.Fatalf("step %d: %d writers of another rack and %d of this one were moved", i, far, near)
 		}
 	}

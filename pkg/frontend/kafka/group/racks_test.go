@@ -27,7 +27,8 @@ func TestRandomAssignmentsStayInRacks(t *testing.T) {
 		even, local := assignUniformly(members), map[string]int{}
 		targets := keepInRacks(members, assignUniformly(members), leaders)
 		for i, m := range members {
-			if m.target = targets[i]; len(m.target) != len(even[i]) {
+			m.target = targets[i]
+			if len(m.target) != len(even[i]) {
 				t.Fatalf("member %d has %d partitions instead of %d", i, len(m.target), len(even[i]))
 			}
 			room[m.rack] += len(m.target)

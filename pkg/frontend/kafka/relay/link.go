@@ -69,7 +69,8 @@ func (l *link) read(receive func(*frame) error) error {
 		}
 		for c := recordcodec.Reader(message); len(c.B) > 0; {
 			var f frame
-			if f.code(&c); c.Bad() {
+			f.code(&c)
+			if c.Bad() {
 				return errMalformed
 			}
 			if err := receive(&f); err != nil {
