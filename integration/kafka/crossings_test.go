@@ -28,6 +28,8 @@ const (
 	crossingRecord     = 1000
 	crossingTick       = 50 * time.Millisecond
 	recordsPerTick     = 256 // of each producer: 15 MB/s in all
+	// crossingWarmUp lets the bookies spread the leaders of their groups, and the writers return to their racks.
+	crossingWarmUp = 25 * time.Second
 )
 
 // TestCrossings counts how often a byte crosses zones, by the kernel's counters of all sockets. The first layout is that of
@@ -106,7 +108,7 @@ func measureCrossings(t *testing.T, sets ...string) {
 		produced += produceWithKeys(t, producers, d)
 		testkit.AwaitTrue(t, "all is consumed", func() bool { return consumed.Load() == produced*int64(len(producers)) })
 	}
-	load(*testkit.CrossingsFor / 4) // until the groups have their leaders, and the clients their connections
+	load(crossingWarmUp)
 	before, earlier := all.crossed(t), produced
 	load(*testkit.CrossingsFor)
 	reportCrossings(t, before, all.crossed(t), float64(produced-earlier)*crossingRecord)
