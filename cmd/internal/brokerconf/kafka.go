@@ -15,7 +15,7 @@ import (
 	"geminga/cmd/internal/settings"
 	"geminga/pkg/frontend/kafka"
 	"geminga/pkg/frontend/kafka/group"
-	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/messaging/naming"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/frontend/kafka/sharing"
-	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/sys/jobs"

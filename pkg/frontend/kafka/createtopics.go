@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/authz"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
 )

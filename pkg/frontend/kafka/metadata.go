@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/authz"

@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/frontend/kafka/fetchsession"
 	"geminga/pkg/frontend/kafka/relay"
-	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/observe/traffic"
 	"geminga/pkg/security/auth"
 )

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/frontend/kafka/topicconfig"
 	"geminga/pkg/kafkalog/kafkabatch"
+	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/storage/ledger"

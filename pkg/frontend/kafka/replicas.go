@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/authz"
 )

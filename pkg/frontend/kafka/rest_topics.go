@@ -11,7 +11,7 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/kafkaadmin"
-	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 )

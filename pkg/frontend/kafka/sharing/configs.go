@@ -7,7 +7,7 @@ import (
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/kafka/groupconfig"
-	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 )
