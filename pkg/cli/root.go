@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/backups"
+	"geminga/pkg/cli/declare"
 	"geminga/pkg/cli/doctor"
 	"geminga/pkg/cli/manage"
 	"geminga/pkg/cli/messages"
@@ -53,6 +54,7 @@ func newRoot(s *session.Session) *cobra.Command {
 		{"Managing:", []*cobra.Command{manage.Topics(s), manage.Subscriptions(s), manage.Groups(s), manage.Scalable(s),
 			manage.Schemas(s), policies.Command(s), manage.Configs(s), manage.Packages(s), manage.Namespaces(s), manage.Tenants(s)}},
 		{"Access:", []*cobra.Command{manage.Permissions(s), rights.ACLs(s), rights.Users(s), rights.Quotas(s)}},
+		{"Declaring in files:", []*cobra.Command{declare.Export(s), declare.Diff(s), declare.Apply(s)}},
 		{"Clusters:",
 			[]*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), manage.Clusters(s), manage.Replication(s),
 				backups.Backup(s), backups.Restore(s), backups.Stores(s), migrate.Command(s), manage.Contexts(s),
@@ -79,4 +81,5 @@ Exit codes:
 
   0  done             3  not found          6  exists, in use or incompatible
   1  failed           4  not permitted      7  the cluster has a problem
-  2  wrong input      5  no answer in time  130  interrupted`
+  2  wrong input      5  no answer in time  8  diff has found differences
+                                            130  interrupted`

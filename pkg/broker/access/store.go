@@ -202,7 +202,12 @@ func (s *Store) change(ctx context.Context, plan func() ([]metadata.Operation, e
 			return err
 		}
 		for some := range slices.Chunk(ops, RecordsPerTxn) {
-			out, err := s.meta.Commit(ctx, metadata.Txn{}.If(CounterKey, version).Then(some...).Then(metadata.Add(CounterKey, 1)))
+			marks, err := s.markChanges(ctx, some)
+			if err != nil {
+				return err
+			}
+			txn := metadata.Txn{}.If(CounterKey, version).Then(some...).Then(marks...)
+			out, err := s.meta.Commit(ctx, txn.Then(metadata.Add(CounterKey, 1)))
 			if err != nil {
 				return err
 			}

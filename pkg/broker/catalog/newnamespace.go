@@ -69,7 +69,7 @@ func (p *namespacePolicies) add(name string, text json.RawMessage) (err error) {
 	case "clusterThatCanDeleteNamespace":
 		return nil // no policy: the Java client 4.0 derives it from replication_clusters
 	default:
-		if !slices.Contains(policy.Names(), name) {
+		if !slices.Contains(policy.Names(), name) || name == "declared" {
 			err = fmt.Errorf("%s: %w", name, policy.ErrNotSupported)
 		}
 	}

@@ -196,7 +196,11 @@ const maxPolicyBytes = 512 << 10
 func (ps *Policies) edited(object json.RawMessage, below policy.Policies, edit func(*policy.Policies)) (json.RawMessage, error) {
 	before, bad := policy.Decode(object)
 	p, _ := policy.Decode(object)
+	mark := p.Declared
 	edit(&p)
+	if p.Declared == mark { // else the owner has made the change
+		p.DisownChanged(&before, ps.ClusterName())
+	}
 	err := cmp.Or(bad, ps.checkChange(before.Globals(), p.Globals(), below), ps.checkChange(before, p, p.Globals().Over(below)))
 	if err != nil {
 		return nil, err
@@ -267,6 +271,7 @@ func (ps *Policies) NamespacePolicies(ctx context.Context, ns naming.NamespaceNa
 		return nil, err
 	}
 	own.Replication, own.AutoUpdateSchema = applied.Replication, applied.AutoUpdateSchema
+	own.Declared = nil // tools copy this answer to other namespaces and clusters
 	fields, bad := own.Shown()
 	bundles, err := ps.namespaces.Bundles(ctx, ns)
 	if err := cmp.Or(err, bad); err != nil {

@@ -128,7 +128,7 @@ func (tn *Tenants) CreateTenant(ctx context.Context, name string, info []byte) e
 	if !errors.Is(err, ErrNoTenant) {
 		return cmp.Or(err, ErrTenantExists)
 	}
-	return tn.putTenant(ctx, name, item.Version, info, ErrTenantExists)
+	return tn.putTenant(ctx, name, item, info, ErrTenantExists)
 }
 
 // UpdateTenant replaces what is stored of a tenant.
@@ -138,11 +138,12 @@ func (tn *Tenants) UpdateTenant(ctx context.Context, name string, info []byte) e
 		if err != nil {
 			return err
 		}
-		return tn.putTenant(ctx, name, item.Version, info, metastore.ErrConflict)
+		return tn.putTenant(ctx, name, item, info, metastore.ErrConflict)
 	})
 }
 
-func (tn *Tenants) putTenant(ctx context.Context, name string, version int64, text []byte, conflict error) error {
+func (tn *Tenants) putTenant(ctx context.Context, name string, before metadata.Item, text []byte, conflict error) error {
+	version := before.Version
 	var info TenantInfo
 	if err := json.Unmarshal(text, &info); err != nil && len(text) > 0 {
 		return fmt.Errorf("%w: %w", ErrBadTenant, err)
@@ -152,7 +153,7 @@ func (tn *Tenants) putTenant(ctx context.Context, name string, version int64, te
 		tn.config.rules.Load().DisableAutoNamespaceCreation {
 		return err
 	}
-	err := tn.meta.Put(ctx, metadata.TenantKey(name), version, info, conflict)
+	err := tn.meta.Put(ctx, metadata.TenantKey(name), version, tenantRecord{info, tenantRecordIn(before).Declared}, conflict)
 	if err == nil && tn.config.opts.Authorization.Enabled {
 		tn.policies.awaitChange(ctx, metadata.TenantKey(name), version)
 	}

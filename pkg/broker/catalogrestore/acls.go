@@ -121,6 +121,9 @@ func (p *planner) allAccess(backup storedACLs) (denials, others []metadata.Opera
 		if p.Target.Items[key].Version != 0 || key == access.CounterKey {
 			continue
 		}
+		if record, isMark := access.MarkedKey(key); isMark && p.Target.Items[record].Version != 0 {
+			continue // the record that is there may have been made by hand
+		}
 		op := metadata.Put(key, p.Source.Records[key])
 		b, _ := access.DecodeACL(metadata.Item{Key: key, Value: op.Value})
 		switch {

@@ -47,7 +47,7 @@ func (ts *Registry) nextCheck(ctx context.Context) bool {
 }
 
 // inactivity returns the rules for deleting the topic when it is unused. As in Pulsar, it stays as long as retention keeps
-// its messages.
+// its messages. A declared topic always stays.
 func (tp *topicPolicies) inactivity() catalog.TopicRules {
 	r, p, retention := *tp.topics.catalog.Rules(), tp.inForce.Load(), tp.topics.opts.Ledger.RetentionTime
 	if i := p.InactiveTopics; i != nil {
@@ -56,6 +56,9 @@ func (tp *topicPolicies) inactivity() catalog.TopicRules {
 	}
 	if p.Retention != nil {
 		retention = p.Retention.Time()
+	}
+	if p.Declared != nil && p.Declared.Name == tp.name.Partitioned().String() {
+		r.DeleteInactive = false
 	}
 	if tp.name.IsPersistent() {
 		r.DeleteInactive = r.DeleteInactive && retention >= 0 && !tp.topics.catalog.Scalable.Covers(tp.name)

@@ -144,3 +144,13 @@ func (f *schemaFlags) forSubject(file schemaFile) (adminclient.SubjectSchema, er
 	}
 	return file.SubjectSchema, nil
 }
+
+// ReadTopicSchema reads a file as geminga schemas add does. kind and message may be empty.
+func ReadTopicSchema(ctx context.Context, s *session.Session, path, kind, message string) (adminclient.Schema, error) {
+	f, c := schemaFlags{kind: kind, proto: protoFlags{message: message}}, session.Call{Session: s, Args: []string{"", path}}
+	file, err := f.read(ctx, c)
+	if err != nil {
+		return adminclient.Schema{}, err
+	}
+	return f.forTopic(ctx, c, file)
+}

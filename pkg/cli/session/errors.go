@@ -30,6 +30,7 @@ const (
 	Unreachable Code = 5 // no answer in time
 	Conflict    Code = 6 // it exists, is in use, or is incompatible
 	Unhealthy   Code = 7 // the cluster answers, and has a problem
+	Differs     Code = 8 // geminga diff has found differences
 	Interrupted Code = 130
 	BrokenPipe  Code = 141 // what a shell shows for any program whose reader is gone
 )

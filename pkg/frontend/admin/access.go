@@ -28,16 +28,16 @@ func (a *accessAPI) accessRoutes() []route {
 	})
 	return []route{
 		{"GET", pathACLs, authz.DescribeCluster, "the ACLs; each of their fields can be a filter", fromQuery(on, a.ListACLs)},
-		{"POST", pathACLs, authz.AlterCluster, "add a list of ACLs", fromBody(on, a.CreateACLs)},
+		{"POST", pathACLs, authz.AlterCluster, "add a list of ACLs", withOwner(on, fromBody(on, a.CreateACLs))},
 		{"POST", pathACLs + "/delete", authz.AlterCluster, "delete a list of ACLs", fromBody(on, a.DeleteACLs)},
 		{"GET", pathACLs + "/check", anybody, "whether the caller may do an `operation` on a `resourceType` and `name`, and why; " +
 			"another `role` needs what listing does", fromQuery(on, a.Check)},
 		{"GET", pathUsers, authz.DescribeCluster, "the stored users", fromQuery(on, a.ListUsers)},
-		{"PUT", pathUsers, authz.AlterCluster, "give the user `name` the `password` in the body", setPassword},
+		{"PUT", pathUsers, authz.AlterCluster, "give the user `name` the `password` in the body", withOwner(on, setPassword)},
 		{"DELETE", pathUsers, authz.AlterCluster, "delete the user `name`", deleteUser},
 		{"GET", pathQuotas, authz.DescribeClusterConfigs, "the quotas of Kafka's clients", fromQuery(on, a.ListQuotas)},
 		{"POST", pathQuotas, authz.AlterClusterConfigs, "set `rates` of a `user`, a `clientId` or both; `null` removes one",
-			fromBody(on, a.ChangeQuota)},
+			withOwner(on, fromBody(on, a.ChangeQuota))},
 	}
 }
 

@@ -96,6 +96,7 @@ var statusTable = []struct {
 	{browse.ErrBadQuery, http.StatusBadRequest},
 	{errBadValue, http.StatusBadRequest},
 	{catalog.ErrNoTenant, http.StatusNotFound},
+	{policy.ErrOtherOwner, http.StatusConflict},
 	{catalog.ErrTenantExists, http.StatusConflict},
 	{catalog.ErrTenantNotEmpty, http.StatusConflict},
 	{catalog.ErrBadTenant, http.StatusBadRequest},

@@ -35,7 +35,9 @@ func (a *policiesAPI) policyRoutes() (routes []route) {
 		route{"GET", pathNamespace + "/backlogQuotaMap", tenantAdmin, "both backlog quotas", quotas},
 		route{"GET", pathTopic + "/backlogQuotaMap", tenantAdmin, "both backlog quotas", quotas},
 		route{"DELETE", pathTopic + "/policies", tenantAdmin, "remove all policies of a topic", a.inScope(func(sc policyScope) error {
-			return sc.change(func(p *policies) { *p = policies{Properties: p.Properties, Permissions: p.Permissions} })
+			return sc.change(func(p *policies) {
+				*p = policies{Properties: p.Properties, Permissions: p.Permissions, Declared: p.Declared}
+			})
 		})})
 }
 

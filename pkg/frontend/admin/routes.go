@@ -124,6 +124,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 				policies.levelRoutes()),
 		},
 		{"Kafka's groups, configs and offsets", kafka},
+		{"Declarations", (&declaredAPI{adapt, g, core.Catalog, topics, b.Kafka}).declaredRoutes()},
 		{"Not served", notServedRoutes()},
 	}
 }

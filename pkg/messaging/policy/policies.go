@@ -52,6 +52,9 @@ type Policies struct {
 	Properties  map[string]string `json:"properties,omitempty"`
 	Permissions Permissions       `json:"auth_policies,omitzero"`
 
+	// Declared is the mark of geminga apply. It is not inherited.
+	Declared *Mark `json:"declared,omitempty"`
+
 	PreferredRacks string `json:"preferredRacks,omitempty"` // see ParseRacks
 
 	Kafka *KafkaTopic `json:"kafkaTopic,omitempty"`
@@ -110,6 +113,7 @@ func Decode(object []byte) (p Policies, err error) {
 func (p Policies) Over(below Policies) Policies {
 	p.SchemaStrategy = cmp.Or(p.SchemaStrategy, autoUpdateStrategyNames[p.AutoUpdateStrategy])
 	p.Properties, below.Properties, p.Permissions, below.Permissions = nil, nil, Permissions{}, Permissions{}
+	below.Declared = nil
 	above, under := reflect.ValueOf(&p).Elem(), reflect.ValueOf(&below).Elem()
 	for i := range above.NumField() {
 		switch a, b := above.Field(i), under.Field(i); {
