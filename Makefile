@@ -449,7 +449,8 @@ conf: build ## deploy/conf, from the daemons' settings
 	env -i ./$(BIN)/brokerd config > deploy/conf/brokerd.conf
 	env -i ./$(BIN)/bookied config > deploy/conf/bookied.conf
 
-docs: ## the tables of docs/reference/admin.md and docs/reference/metrics.md, from the code
+docs: ## the tables of docs/reference/admin.md and docs/reference/metrics.md, and the JSON Schema of declarations, from the code
+	$(GO) test ./pkg/cli/declare -run JSONSchema -update
 	$(GO) test ./pkg/frontend/admin -run Manual -update
 	$(GO) test ./pkg/observe/telemetry -run TestCatalog -update
 

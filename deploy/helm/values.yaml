@@ -79,6 +79,26 @@ backup:
   # Backups are deleted at this age, except for the newest; 0: never.
   retentionHours: 168
 
+# Files for `geminga apply`, which a Job runs after each installation and upgrade. See docs/guides/declaring.md.
+apply:
+  # The texts of YAML files and schemas, by file name. Empty: there is no Job, unless configMapName is set.
+  files: {}
+  # An existing ConfigMap with such files.
+  configMapName: ""
+  # The owner, if no file has one.
+  owner: ""
+  # Also delete what this owner has created and the files no longer declare. It needs allowDataLoss.
+  prune: false
+  # false: the Job fails rather than make a change that deletes messages, such as a shorter retention.
+  allowDataLoss: false
+  # A Secret whose keys become the variables that passwordEnv names.
+  passwordsSecretName: ""
+  # A Secret with `token`. Empty: that of tokens.secretName, which is a superuser's.
+  tokenSecretName: ""
+  timeoutSeconds: 600
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+
 service:
   type: ClusterIP
   annotations: {}

@@ -14,6 +14,8 @@ zones: {label: topology.kubernetes.io/zone, rackFrom: node, spread: preferred}
 tls: {issuerRef: {}, hosts: []}
 clusterTls: {issuerRef: {}, gossipSecretName: ""}
 kafka: {port: 0}
+apply: {files: {}, configMapName: "", owner: "", prune: false, allowDataLoss: false, passwordsSecretName: "", tokenSecretName: "",
+  timeoutSeconds: 600, resources: {requests: {cpu: 50m, memory: 64Mi}}}
 external:
   type: ""
   host: ""

@@ -75,8 +75,8 @@ var clusterSamples = []sample{
 	{"subjects and their schemas", func(s *kafkaSite) {
 		s.must(s.Catalog.Schemas.Bridge.Subjects.Configure(s.t.Context(), "money", func(own *subjects.Settings) { own.Level = "NONE" }))
 	}},
-	{"ACLs, users, quotas, counters of changes to access", func(s *kafkaSite) {
-		ctx, store := s.t.Context(), s.Catalog.Access
+	{"ACLs, users, quotas, owners in access, counters of changes to access", func(s *kafkaSite) {
+		ctx, store := access.WithOwner(s.t.Context(), "team"), s.Catalog.Access
 		password, err := scram.FromPassword(scram.SHA256, "secret")
 		s.must(err)
 		s.must(store.CreateACLs(ctx, authtest.ACLs(s.t, "deny intern read group payroll")))

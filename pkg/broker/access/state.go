@@ -18,7 +18,7 @@ func (s *Store) State() keyspace.Feature {
 	return keyspace.Feature{
 		Kinds: []keyspace.Kind{
 			acls, kind("users", UsersPrefix+"<hash>"), kind("quotas", quotasPrefix+"<hash>"),
-			kind("owners of ACLs, users and quotas", marksPrefix+"<kind>/<hash>"),
+			kind("owners in access", marksPrefix+"<kind>/<hash>"),
 			kind("counters of changes to access", metadata.AccessPrefix+"<counter>"),
 		},
 		Delete: func(ctx context.Context, owner keyspace.Path) error {

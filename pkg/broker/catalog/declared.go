@@ -18,7 +18,8 @@ import (
 // grow with the number of topics.
 func (c *Catalog) Declared(ctx context.Context, ns naming.NamespaceName) (d policy.DeclaredNamespace, err error) {
 	d.Cluster, d.Broker = c.Policies.ClusterName(), c.Policies.PoliciesOfBroker()
-	if d.Own, _, err = c.Policies.PoliciesOfNamespace(ctx, ns); err != nil {
+	d.Own, _, err = c.Policies.PoliciesOfNamespace(ctx, ns)
+	if err != nil {
 		return d, err
 	}
 	topics, err := c.DescribeAll(ctx, ns)
@@ -87,7 +88,8 @@ func (tn *Tenants) Declare(ctx context.Context, name string, d policy.Declaratio
 			return err
 		}
 		r := tenantRecordIn(item)
-		if r.Declared, err = d.Mark(r.Declared, name); err != nil {
+		r.Declared, err = d.Mark(r.Declared, name)
+		if err != nil {
 			return err
 		}
 		return tn.meta.Put(ctx, metadata.TenantKey(name), item.Version, r, metastore.ErrConflict)

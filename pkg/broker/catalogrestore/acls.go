@@ -121,9 +121,6 @@ func (p *planner) allAccess(backup storedACLs) (denials, others []metadata.Opera
 		if p.Target.Items[key].Version != 0 || key == access.CounterKey {
 			continue
 		}
-		if record, isMark := access.MarkedKey(key); isMark && p.Target.Items[record].Version != 0 {
-			continue // the record that is there may have been made by hand
-		}
 		op := metadata.Put(key, p.Source.Records[key])
 		b, _ := access.DecodeACL(metadata.Item{Key: key, Value: op.Value})
 		switch {
@@ -144,10 +141,23 @@ func (p *planner) allAccess(backup storedACLs) (denials, others []metadata.Opera
 	if p.Target.IsOrigin { // in a new cluster it goes without saying
 		p.noteDenials(brought)
 	}
+	others = withoutStrayMarks(others, denials)
 	if len(denials)+len(others) > 0 {
 		others = append(others, metadata.Put(accessDoneKey, []byte(p.Source.ID)))
 	}
 	return denials, others
+}
+
+// withoutStrayMarks keeps an owner's mark only if its record is restored too. A record that is there may have been made by hand.
+func withoutStrayMarks(others, denials []metadata.Operation) []metadata.Operation {
+	restored := map[string]bool{}
+	for _, op := range slices.Concat(others, denials) {
+		restored[op.Key] = true
+	}
+	return slices.DeleteFunc(others, func(op metadata.Operation) bool {
+		record, isMark := access.MarkedKey(op.Key)
+		return isMark && !restored[record]
+	})
 }
 
 func (p *planner) wentWithTenant(b acl.Binding) bool {

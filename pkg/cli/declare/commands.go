@@ -72,7 +72,8 @@ func (o *options) plan(ctx context.Context, c session.Call) (*wanted, outcome, e
 	}
 	out := outcome{Owner: w.owner}
 	_ = c.Wait("Comparing the files with the cluster", func() error {
-		if p.planDeclared(ctx); o.prune && len(p.list) == 0 {
+		p.planDeclared(ctx)
+		if o.prune && len(p.list) == 0 {
 			p.planPruning(ctx)
 		}
 		if len(p.list) == 0 {

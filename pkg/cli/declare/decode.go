@@ -35,7 +35,8 @@ func resolved(n *yaml.Node) *yaml.Node {
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
 func (d *decoder) exhausted(n *yaml.Node) bool {
-	if d.nodes++; d.nodes == maxNodes {
+	d.nodes++
+	if d.nodes == maxNodes {
 		d.fail(n, "with its aliases, the file has more than %d values", maxNodes)
 	}
 	return d.nodes >= maxNodes
@@ -96,12 +97,14 @@ func (d *decoder) decodeScalar(n *yaml.Node, v reflect.Value, name string) {
 		d.fail(n, "%s must be a single value", name)
 	case v.Kind() == reflect.Bool:
 		i := slices.Index([]string{"true", "yes", "on", "false", "no", "off"}, strings.ToLower(n.Value))
-		if v.SetBool(i >= 0 && i < 3); i < 0 {
+		v.SetBool(i >= 0 && i < 3)
+		if i < 0 {
 			d.fail(n, "%s must be true or false, not %.40q", name, n.Value)
 		}
 	case v.Kind() == reflect.Int:
 		number, err := strconv.ParseInt(n.Value, 10, 32)
-		if v.SetInt(number); err != nil {
+		v.SetInt(number)
+		if err != nil {
 			d.fail(n, "%s must be a whole number, not %.40q", name, n.Value)
 		}
 	default:

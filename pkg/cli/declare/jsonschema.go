@@ -78,12 +78,14 @@ func schemaOfStruct(t reflect.Type) object {
 		if doc := f.Tag.Get("doc"); doc != "" {
 			field["description"] = doc
 		}
-		if properties[name] = field; isRequired(f) {
+		properties[name] = field
+		if isRequired(f) {
 			required = append(required, name)
 		}
 	}
 	s := closed(properties)
-	if slices.Sort(required); len(required) > 0 {
+	slices.Sort(required)
+	if len(required) > 0 {
 		s["required"] = required
 	}
 	return s

@@ -311,7 +311,8 @@ func (p *planner) planNamespace(ctx context.Context, ns naming.NamespaceName) {
 		p.add(want.place, err)
 	}
 	d, when := p.declaration(&s, mark), phaseNamespaces
-	if d.Set = p.differences(&s, &state.Own, want.items); len(d.Set) > 0 {
+	d.Set = p.differences(&s, &state.Own, want.items)
+	if len(d.Set) > 0 {
 		state.after = p.edited(&state.Own, d.Set)
 		p.check(want.place, state.after, policy.Policies{}, d.Set)
 		if state.exists && len(p.stricter(state.Own.Over(state.Broker), state.after.Over(state.Broker))) > 0 {

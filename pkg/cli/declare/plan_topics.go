@@ -77,7 +77,8 @@ func (n *namespaceState) withConfigs(own *policy.Policies, changes map[string]*s
 	t := topicconfig.Topic{Own: clone(own), Inherited: n.policiesAfter().Over(n.Broker), MaxMessageSize: math.MaxInt32}
 	before, after := t.Configs(), t.Configs()
 	for name, text := range changes {
-		if delete(after, name); text != nil {
+		delete(after, name)
+		if text != nil {
 			after[name] = *text
 		}
 	}
@@ -218,7 +219,8 @@ func (p *planner) planSubscriptions(s *step, c *topicChange, want *wantedTopic, 
 		case have > 0: // it starts at the first message of the other partitions, so that it skips none
 			s.Details = append(s.Details, fmt.Sprintf("%s%s: %d -> %d partitions", policy.ItemSubscription, sub.Name, have, want.Partitions))
 		default:
-			if n.owner = p.owner; sub.From == "latest" {
+			n.owner = p.owner
+			if sub.From == "latest" {
 				n.from = adminclient.Latest
 			}
 			claims = append(claims, policy.ItemSubscription+sub.Name)

@@ -165,7 +165,8 @@ func (l *loader) itemsOf(at place, level string, set map[string]value, propertie
 		if l.add(at.of("policies "+name), err) {
 			continue
 		}
-		if all[k.key], err = k.parse(v.node); err != nil {
+		all[k.key], err = k.parse(v.node)
+		if err != nil {
 			l.addf(at.of("policies "+name), "%s: %v", name, err)
 		}
 	}
