@@ -91,3 +91,24 @@ func TestChartPackageHasTheAlerts(t *testing.T) {
 		t.Errorf("the PrometheusRule differs from alerts.yaml:\n%s", rendered)
 	}
 }
+
+func TestChartAppliesFiles(t *testing.T) {
+	needChart(t)
+	const job = "apply.configMapName=files"
+	for _, c := range []struct {
+		values, words string
+		present       bool
+	}{
+		{"image.tag=v2", "kind: Job", false},
+		{job, "--url=http://geminga.ns.svc.cluster.local:8080", true},
+		{job, "--yes", false},
+		{job + ",tls.secretName=tls", "--url=https://geminga.ns.svc.cluster.local:8443", true},
+		{job + ",tokens.secretName=tokens", "--token-file=", true},
+		{job + ",apply.prune=true,apply.allowDataLoss=true", "- --prune", true},
+		{`apply.files.a\.yaml=owner: a`, `data: {"a.yaml":"owner: a"}`, true},
+	} {
+		if strings.Contains(run(t, helmTemplate("--set="+c.values)...), c.words) != c.present {
+			t.Errorf("with %s, %q is present: %t", c.values, c.words, !c.present)
+		}
+	}
+}

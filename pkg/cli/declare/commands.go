@@ -201,7 +201,7 @@ func prune(ctx context.Context, c session.Call, w *wanted, shown []step) ([]step
 	}
 	steps := slices.DeleteFunc(p.steps, func(s step) bool { return !confirmed[s.id()] })
 	if skipped := len(shown) - len(steps); skipped > 0 {
-		c.Warn(fmt.Sprintf("the cluster has changed meanwhile, so %s skipped; geminga diff --prune shows what is left",
+		c.Warn(fmt.Sprintf("the cluster has changed meanwhile, so %s will not be made; geminga diff --prune shows what is left",
 			units.Plural(skipped, "deletion")))
 	}
 	return steps, runSteps(ctx, c.Session, steps)

@@ -88,10 +88,12 @@ func TestEveryPolicyIsReadAsItIsWritten(t *testing.T) {
 			fields[part.Key] = map[policy.PartType]any{
 				policy.TypeCount: 7, policy.TypeDuration: 7, policy.TypeSize: 7, policy.TypeSwitch: true, policy.TypeText: "x",
 			}[part.Type]
-			if part.Type == policy.TypeChoice {
+			switch part.Type {
+			case policy.TypeChoice:
 				fields[part.Key] = part.Options[1].Value
-			} else if part.Type == policy.TypeSet {
+			case policy.TypeSet:
 				fields[part.Key] = []string{part.Options[1].Value}
+			default:
 			}
 		}
 		if _, ok := k.NewValue().(**policy.AutoTopicCreation); ok {

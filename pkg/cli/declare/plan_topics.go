@@ -128,7 +128,7 @@ func (p *planner) planTopic(ctx context.Context, name naming.TopicName) {
 
 func policiesAmong(all items) items {
 	some := maps.Clone(all)
-	maps.DeleteFunc(some, func(key string, _ json.RawMessage) bool { return policy.PolicyOfItem(key) == nil })
+	maps.DeleteFunc(some, func(key string, _ json.RawMessage) bool { return policy.OfItem(key) == nil })
 	return some
 }
 

@@ -97,7 +97,7 @@ func (a *declaredAPI) read(r *http.Request, body any, d *policy.Declaration, lev
 		return err
 	}
 	for key := range d.Set {
-		p := policy.PolicyOfItem(key)
+		p := policy.OfItem(key)
 		if p == nil {
 			continue
 		}

@@ -107,8 +107,8 @@ func SortedSet(names []string) []string {
 	return slices.Compact(set)
 }
 
-// PolicyOfItem returns nil unless the key is that of a policy.
-func PolicyOfItem(key string) *Descriptor {
+// OfItem returns nil unless the key is that of a policy.
+func OfItem(key string) *Descriptor {
 	if !strings.HasPrefix(key, ItemPolicy) {
 		return nil
 	}
@@ -126,7 +126,7 @@ func IsUnset(value json.RawMessage) bool { return len(value) == 0 || string(valu
 
 // SetItem sets or removes one.
 func (p *Policies) SetItem(cluster, key string, value json.RawMessage) error {
-	if d := PolicyOfItem(key); d != nil {
+	if d := OfItem(key); d != nil {
 		pointer := d.NewValue()
 		if !IsUnset(value) {
 			if err := json.Unmarshal(value, pointer); err != nil {
