@@ -170,7 +170,7 @@ func TestMistakesNameTheirLine(t *testing.T) {
 		topic + "configs:\n    retention.ms: 7d":          "f.yaml:5: invalid config",
 		topic + "schema: {file: missing.avsc}":            "f.yaml:4: open missing.avsc",
 		topic + "\n- name: persistent://a/b/c":            "f.yaml:5: the topic a/b/c is already declared at f.yaml:3",
-		topic + "\n\tpartitions: 1":                       "line 5 is indented with a tab",
+		topic + "\n\tpartitions: 1":                       "line 5 has a tab",
 		topic + "properties: {a: gr\xfc\xdfe}":            "f.yaml: the text is not valid UTF-8: it has the byte 0xFC after",
 		topic + "properties: &a {<<: *a}":                 "f.yaml:4: what << merges must be a mapping",
 		topic + "properties: {a: !env A}":                 "f.yaml:4: the tag !env is not supported",
@@ -189,7 +189,10 @@ func TestMistakesNameTheirLine(t *testing.T) {
 			t.Errorf("%s\ngives %s\nwant %s", text, printed, want)
 		}
 	}
-	for text, want := range map[string]string{"# nothing\n": "the files are empty", "topics: []": "the files have no owner"} {
+	for text, want := range map[string]string{
+		"# nothing\n": "the files are empty", "topics: []": "the files have no owner", "```yaml\n": "f.yaml:1: this is not valid YAML",
+		"owner:\u00a0a\ntopics: []": "line 1 has a tab or a no-break space",
+	} {
 		if _, printed := loadFiles(t, map[string]string{"f.yaml": text}); !strings.Contains(printed, want) {
 			t.Errorf("%s gives %s", text, printed)
 		}

@@ -104,10 +104,12 @@ func addSyntaxError(path string, text []byte, err error, ps *problems) {
 	if m := regexp.MustCompile(`^line (\d+): (.*)`).FindStringSubmatch(reason); m != nil {
 		at.line, _ = strconv.Atoi(m[1])
 		reason = m[2]
+	} else if strings.HasPrefix(reason, "found ") || strings.HasPrefix(reason, "mapping ") {
+		at.line = 1 // the library leaves that number out
 	}
-	// For these two the library names a line nearby, and not the cause.
-	if found := regexp.MustCompile(`(?m)^ *[\t\x{a0}]\s*[^#\s]`).FindIndex(text); found != nil {
-		reason += "; line " + strconv.Itoa(1+bytes.Count(text[:found[0]], []byte("\n"))) + " is indented with a tab or a no-break space"
+	// For these, the library names a line nearby, and not the cause.
+	if found := regexp.MustCompile(`(?m)^ *[\t\x{a0}]\s*[^#\s]|:\x{a0}`).FindIndex(text); found != nil {
+		reason += "; line " + strconv.Itoa(1+bytes.Count(text[:found[0]], []byte("\n"))) + " has a tab or a no-break space for a space"
 	}
 	ps.addf(at, "this is not valid YAML: %s", reason)
 }
