@@ -66,7 +66,7 @@ func TestDeclaringByTheManual(t *testing.T) {
 
 	b.save("hr/all.yaml", examples[1][1])
 	b.save("hr/auditor.password", "\uFEFFfirst\r\n")
-	b.save("hr/salary.avsc", `{"type":"recrod"}`)
+	b.save("hr/salary.avsc", `{"type":"nothing"}`)
 	b.fails(2, "hr/all.yaml:28: the variable that passwordEnv names is not set", "apply", "-f", "hr")
 	b.env = append(b.env, "PAYROLL_PASSWORD=secret")
 	b.fails(2, "hr/all.yaml:24: ", "apply", "-f", "hr")
@@ -259,7 +259,7 @@ func TestADeclaredTopicIsNotDeletedAsInactive(t *testing.T) {
 	wantAll(t, b.ok("export"), true, "default/open", "default/closed")
 }
 
-// With -declare.topics=10000 -v, it gives the times of the manual.
+// With -declare.topics=10000 -v, it logs how long each command takes at that size.
 func TestAnInterruptedApplyGoesOn(t *testing.T) {
 	t.Parallel()
 	c := testkit.StartCluster(t, harness.Options{Bookies: 1, Brokers: 2, BrokerSets: append([]string{anyKafkaPort}, usualRetention...)})
