@@ -43,10 +43,11 @@ type Options struct {
 
 // Client calls one cluster.
 type Client struct {
-	opts    Options
-	http    http.Client
-	working atomic.Int32 // the index of the URL that answered last
-	reached atomic.Bool  // a broker has answered
+	opts       Options
+	http       http.Client
+	working    atomic.Int32 // the index of the URL that answered last
+	answeredAt atomic.Int64 // when that was, in Unix nanoseconds
+	reached    atomic.Bool  // a broker has answered
 
 	isPulsar atomic.Pointer[bool] // nil: not asked yet
 }
@@ -126,19 +127,6 @@ func decode(text []byte, answer any) error {
 		return fmt.Errorf("%w: %w", ErrBadAnswer, err)
 	}
 	return nil
-}
-
-func (c *Client) askAny(ctx context.Context, method, path string, content []byte) (text []byte, err error) {
-	first := int(c.working.Load())
-	for i := range c.opts.URLs {
-		at := (first + i) % len(c.opts.URLs)
-		text, err = c.ask(ctx, method, strings.TrimSuffix(c.opts.URLs[at], "/")+path, content)
-		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
-			c.working.Store(int32(at))
-			break
-		}
-	}
-	return text, err
 }
 
 func (c *Client) ask(ctx context.Context, method, target string, content []byte) ([]byte, error) {
