@@ -45,7 +45,7 @@
 //	storage       bookies, their journal and their client; the state machines of ledgers and metadata
 //	security      authentication, authorization, quotas and TLS
 //	messaging     value types without I/O: names, policies, stored entries, Pulsar's frames and errors
-//	observe       health checks, metrics, traces and their export
+//	observe       health checks, metrics, traces, the audit trail, and their export
 //	sys           I/O loops, executors, gossip, buffers and other tools that know nothing of messages
 //
 // Three rules give the shape. Down the path only: an upper package may import a lower one, never the reverse; the way

@@ -15,7 +15,7 @@ func main() {
 		Doc:  "stores the ledgers and the metadata of a Geminga cluster",
 		Commands: []daemon.Command{
 			{Name: "init", Doc: "prepare an empty data directory, once", Run: initCommand},
-			{Name: "run", Doc: "serve a data directory; with the flags of init, prepare it at the first start", Run: runCommand},
+			{Name: "run", Doc: "serve a data directory; with the flags of init, prepare it at the first start", Run: runCommand, Reloads: true},
 			{
 				Name: "certs",
 				Doc:  "make and replace the CA, certificates and gossip key that secure the links between the daemons", Run: op.certs,

@@ -162,6 +162,7 @@ func (s *server) httpOptions() health.Options {
 // wait returns nil after a signal, and the reason when the bookie has failed.
 func (s *server) wait(ctx context.Context, data string) error {
 	defer s.conf.processors.Adapt()()
+	go daemon.OnHangup(ctx, func() { s.log.Warn("bookied ignores SIGHUP: it reads its settings only when it starts") })
 	select {
 	case <-ctx.Done():
 		s.log.Info("signal received, shutting down")

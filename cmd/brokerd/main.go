@@ -12,8 +12,8 @@ func main() {
 		Name: "brokerd",
 		Doc:  "serves the Pulsar protocol of a Geminga cluster",
 		Commands: []daemon.Command{
-			{Name: "run", Doc: "serve as a broker of a cluster", Run: runCommand},
-			{Name: "standalone", Doc: "serve with embedded bookies, everything in one process", Run: standaloneCommand},
+			{Name: "run", Doc: "serve as a broker of a cluster", Run: runCommand, Reloads: true},
+			{Name: "standalone", Doc: "serve with embedded bookies, everything in one process", Run: standaloneCommand, Reloads: true},
 			{
 				Name: "health",
 				Doc:  "ask the brokerd that runs here with these settings whether it is ready: exit code 0 or 1", Run: healthCommand,

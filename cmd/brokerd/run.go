@@ -104,6 +104,8 @@ func runCommand(ctx context.Context, args []string) error {
 }
 
 func newServer(conf *brokerconf.Config, report settings.Report) (*server, error) {
+	conf.Log.InForce = new(slog.LevelVar)
+	conf.Options.LogLevelInForce = conf.Log.InForce
 	tele, err := daemon.OpenTelemetry(conf.Log, telemetry.Options{
 		ServiceName: "brokerd", Instance: conf.BrokerID(), Cluster: conf.Cluster,
 	})
@@ -163,6 +165,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if !o.Standalone {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
 		o.Access.OlderBrokers, o.Access.WithoutSubjects = s.members.WithoutACLs, s.members.WithoutContexts
+		o.WithoutStoredRetention = s.members.WithoutContexts // both came with the same release
 		o.Schemas.Registry.OlderBrokers = s.members.WithoutContexts
 		o.Scalable.Peers, o.Scalable.OlderBrokers = s.peers, s.members.WithoutSegments
 	}
@@ -198,6 +201,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	ctx, s.stopBackground = context.WithCancel(ctx)
 	s.background.Go(func() { s.join(ctx, bookies) })
 	s.background.Go(func() { s.traffic.Run(ctx) })
+	s.background.Go(func() { daemon.OnHangup(ctx, s.reload) })
 	return nil
 }
 

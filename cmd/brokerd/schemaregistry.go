@@ -11,7 +11,7 @@ import (
 func (s *server) newSchemaRegistry() (*schemaregistry.Handler, error) {
 	return schemaregistry.New(schemaregistry.Options{
 		Bridge: s.broker.Catalog.Schemas.Bridge, Authenticator: s.authenticator, Authorizer: s.broker.Catalog.Authorizer,
-		Origins: s.origins, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
+		Origins: s.origins, Logger: s.log, Audit: s.broker.Audit, MeterProvider: s.tele.MeterProvider(),
 		ClusterID: s.kafkaClusterID, Version: version.ThisBuild().Version, Commit: version.ThisBuild().Commit,
 	})
 }

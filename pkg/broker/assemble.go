@@ -36,8 +36,8 @@ func (s *Server) assemble() (err error) {
 	calls := stats.NewCallMeter(o.Metrics.MaxSeries)
 	s.State = new(keyspace.Table)
 	s.Metadata = metastore.New(s.State.Guard(calls.Measure(o.Store)), o.Watch, s.Lifecycle)
-	s.Settings = &DynamicConfig{meta: s.Metadata, own: o.Settings, log: s.log, reconfigure: s.Reconfigure}
-	if err := s.Settings.open(); err != nil {
+	s.Settings = &DynamicConfig{meta: s.Metadata, log: s.log, reconfigure: s.Reconfigure, olderBrokers: o.WithoutStoredRetention}
+	if err := s.Settings.open(o.Settings); err != nil {
 		return err
 	}
 	if err := s.assembleStores(); err != nil {
@@ -136,7 +136,7 @@ func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 		MaxMessageSize: o.MaxMessageSize,
 		Deduplication:  o.Topic.Dedup.Enabled, Rules: o.Rules, Policies: o.Policies, Schemas: o.Schemas,
 		Authorization: o.Authorization, Access: o.Access, Logger: s.log, SchemaObserver: observer,
-		Retention:    serving.RetentionOf(o.Ledger),
+		Retention:    o.ofTopics().Retention(),
 		CheckOffload: s.Stores.CheckPolicy,
 
 		IsLoaded:           func(name naming.TopicName) bool { return s.Topics.Serving(name.String()) != nil },
@@ -212,5 +212,6 @@ func (o *Options) ofTopics() serving.DynamicOptions {
 	return serving.DynamicOptions{
 		Topic: ofTopic, PublishRate: o.Admission.TopicRate, SubscribeRate: o.Limits.SubscribeRate, MaxLoads: o.Limits.TopicLoads,
 		MaxIdleTopics: o.Limits.IdleTopics, CopyEntries: o.Cache.CopyEntries,
+		RetentionTime: o.Ledger.RetentionTime, RetentionBytes: o.Ledger.RetentionBytes,
 	}
 }

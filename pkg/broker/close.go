@@ -19,6 +19,7 @@ func (s *Server) Close(ctx context.Context) error {
 	if s.Lifecycle.Leaving.Swap(true) {
 		return nil
 	}
+	defer s.Audit.Flush()
 	var rest []balancer.LeavingBundle
 	err := s.pingMetadata(ctx)
 	if err == nil {

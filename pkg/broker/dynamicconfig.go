@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,9 +9,13 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 
+	"geminga/pkg/broker/access"
 	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
 )
@@ -36,10 +41,12 @@ var (
 // one of another version may write it, is skipped with a warning, and the others apply.
 type DynamicConfig struct {
 	meta        *metastore.Store
-	own         Settings // nil: nothing is dynamic
+	own         atomic.Pointer[Settings] // nil: nothing is dynamic
 	log         *slog.Logger
 	reconfigure func(*Options) // puts changed options in force; called under mu
-	mu          struct {
+	// olderBrokers names those that skip a stored default retention. It may be nil.
+	olderBrokers func() []string
+	mu           struct {
 		sync.Mutex
 		stored map[string]string // by name, as far as the watch has delivered them
 		synced bool              // it has delivered all
@@ -48,16 +55,31 @@ type DynamicConfig struct {
 }
 
 // open loads the broker's own settings.
-func (dc *DynamicConfig) open() error {
+func (dc *DynamicConfig) open(own Settings) error {
 	dc.mu.stored = map[string]string{}
-	if dc.own == nil {
+	if own == nil {
 		return nil
 	}
-	_, values, err := dc.own.With(nil)
+	dc.own.Store(&own)
+	_, values, err := own.With(nil)
 	if err != nil {
 		return fmt.Errorf("settings: %w", err)
 	}
 	dc.mu.values = values
+	return nil
+}
+
+// Reload replaces the broker's own settings. Stored ones still override them.
+func (dc *DynamicConfig) Reload(own Settings) error {
+	dc.mu.Lock()
+	defer dc.mu.Unlock()
+	if _, _, err := own.With(nil); err != nil {
+		return err
+	}
+	dc.own.Store(&own)
+	if dc.mu.synced { // or else the watch applies them, with the stored ones
+		dc.apply()
+	}
 	return nil
 }
 
@@ -127,7 +149,7 @@ func (dc *DynamicConfig) accepted(stored map[string]string, refused func(name st
 
 // optionsWith returns the options and values that result from stored settings, if all are valid.
 func (dc *DynamicConfig) optionsWith(stored map[string]string) (Options, map[string]string, error) {
-	o, values, err := dc.own.With(stored)
+	o, values, err := (*dc.own.Load()).With(stored)
 	if err != nil {
 		return o, nil, err
 	}
@@ -148,15 +170,15 @@ func (dc *DynamicConfig) optionsWith(stored map[string]string) (Options, map[str
 
 // DynamicSettings returns the names of the settings that can be changed at run time.
 func (dc *DynamicConfig) DynamicSettings() ([]string, error) {
-	if dc.own == nil {
+	if dc.own.Load() == nil {
 		return nil, refusal.ErrNotSupported
 	}
-	return dc.own.Dynamic(), nil
+	return (*dc.own.Load()).Dynamic(), nil
 }
 
 // RuntimeSettings returns every setting's value in force on this broker; secrets are masked.
 func (dc *DynamicConfig) RuntimeSettings() (map[string]string, error) {
-	if dc.own == nil {
+	if dc.own.Load() == nil {
 		return nil, refusal.ErrNotSupported
 	}
 	dc.mu.Lock()
@@ -183,7 +205,7 @@ func (dc *DynamicConfig) StoredSettings(ctx context.Context) (map[string]string,
 // StoreSetting stores a setting for all brokers, which apply it as soon as they learn of it. ErrNotDynamic and ErrBadSetting
 // say that it is refused, and why; a value must go with what else is stored.
 func (dc *DynamicConfig) StoreSetting(ctx context.Context, name, value string) error {
-	if err := dc.checkDynamic(name); err != nil {
+	if err := cmp.Or(dc.checkDynamic(name), dc.checkBrokersApply(name)); err != nil {
 		return err
 	}
 	stored, err := dc.StoredSettings(ctx)
@@ -199,8 +221,29 @@ func (dc *DynamicConfig) StoreSetting(ctx context.Context, name, value string) e
 	if err != nil {
 		return err
 	}
-	_, err = dc.meta.Commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.SettingKey(name), b)))
-	return err
+	return dc.commit(ctx, metadata.Put(metadata.SettingKey(name), b), name, stored)
+}
+
+// checkBrokersApply refuses a retention that some brokers would ignore. They would delete what the operator has asked to keep.
+func (dc *DynamicConfig) checkBrokersApply(name string) error {
+	if dc.olderBrokers == nil || !strings.HasPrefix(name, "defaultRetention") {
+		return nil
+	}
+	if older := dc.olderBrokers(); len(older) > 0 {
+		return fmt.Errorf("%w (%s)", access.ErrOlderBroker, strings.Join(older, ", "))
+	}
+	return nil
+}
+
+// commit changes one stored setting, after which the cluster has the given ones.
+func (dc *DynamicConfig) commit(ctx context.Context, change metadata.Operation, name string, stored map[string]string) error {
+	before, _ := dc.RuntimeSettings() // the caller has checked that there are any
+	if _, err := dc.meta.Commit(ctx, metadata.Txn{}.Then(change)); err != nil {
+		return err
+	}
+	_, after, _ := dc.optionsWith(dc.accepted(stored, nil)) // these values have their secrets masked
+	audit.NoteChange(ctx, audit.Change{Resource: "setting:" + name, Old: before[name], New: after[name]})
+	return nil
 }
 
 // RemoveSetting removes a stored setting: each broker goes back to its own value. It is no error if none is stored.
@@ -208,8 +251,12 @@ func (dc *DynamicConfig) RemoveSetting(ctx context.Context, name string) error {
 	if err := dc.checkDynamic(name); err != nil {
 		return err
 	}
-	_, err := dc.meta.Commit(ctx, metadata.Txn{}.Then(metadata.Delete(metadata.SettingKey(name))))
-	return err
+	stored, err := dc.StoredSettings(ctx)
+	if err != nil {
+		return err
+	}
+	delete(stored, name)
+	return dc.commit(ctx, metadata.Delete(metadata.SettingKey(name)), name, stored)
 }
 
 func (dc *DynamicConfig) checkDynamic(name string) error {
@@ -223,5 +270,5 @@ func (dc *DynamicConfig) checkDynamic(name string) error {
 func (dc *DynamicConfig) synced() bool {
 	dc.mu.Lock()
 	defer dc.mu.Unlock()
-	return dc.mu.synced || dc.own == nil
+	return dc.mu.synced || dc.own.Load() == nil
 }

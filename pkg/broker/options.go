@@ -119,6 +119,13 @@ type Options struct {
 	Cache        entrycache.Options
 	BacklogCache backlogcache.Options
 
+	// WithoutStoredRetention names the live brokers whose builds take the default retention only from their own settings. It may be nil.
+	WithoutStoredRetention func() []string
+
+	// LogLevel is dynamic. The broker puts a change into LogLevelInForce, which is that of the Logger, or nil.
+	LogLevel        slog.Level
+	LogLevelInForce *slog.LevelVar
+
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
 	Tracer        *tracing.Tracer // nil: no traces

@@ -23,6 +23,7 @@ import (
 	"geminga/pkg/kafkalog/groupoffsets"
 	"geminga/pkg/keyspace"
 	"geminga/pkg/log/sharedlog"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
 )
@@ -41,6 +42,7 @@ type Core struct {
 	Balancer  *balancer.Balancer
 	Stats     *stats.Stats
 	Settings  *DynamicConfig
+	Audit     *audit.Trail
 
 	Packages     *packages.Store
 	Scalable     *scalable.Service
@@ -76,7 +78,8 @@ func Open(ctx context.Context, o Options, frontends ...Frontend) (*Server, error
 	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("broker: %w", err)
 	}
-	s := &Server{Core: Core{Options: &o, Lifecycle: &metastore.Lifecycle{}}, log: o.Logger, inForce: o.Admission}
+	core := Core{Options: &o, Lifecycle: &metastore.Lifecycle{}, Audit: audit.New(o.Logger)}
+	s := &Server{Core: core, log: o.Logger, inForce: o.Admission}
 	s.Lifecycle.Context, s.stop = context.WithCancel(context.Background())
 	err := s.assemble()
 	for _, f := range frontends {
@@ -127,7 +130,13 @@ func (s *Server) Reconfigure(o *Options) {
 	setIfChanged(&now.MaxPublishBuffer, a.MaxPublishBuffer, s.Ingress.SetFrameMemoryLimit)
 	setIfChanged(&now.BrokerRate, a.BrokerRate, s.Ingress.SetPublishRate)
 	s.Ingress.LookupLimit.SetLimit(o.Limits.Lookups)
-	s.Catalog.Reconfigure(o.Rules, o.Policies, o.Authorization)
+	s.Catalog.Reconfigure(o.Rules, o.Policies, o.Authorization, o.ofTopics().Retention())
+	if s.Backups != nil {
+		s.Backups.SetInterval(o.Backup.Interval)
+	}
+	if level := s.Options.LogLevelInForce; level != nil {
+		level.Set(o.LogLevel)
+	}
 	s.Balancer.Configure(o.Load)
 	s.Topics.Reconfigure(o.ofTopics())
 }

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"geminga/pkg/broker"
+	"geminga/pkg/broker/access"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
@@ -156,4 +158,41 @@ func TestRuntimeSettingsWhileTheyChange(t *testing.T) {
 		}
 	}
 	brokertest.Eventually(t, "the last to be in force", func() bool { return rateOfTopics(s) == 20 })
+}
+
+func TestAnOpenTopicFollowsTheDefaultRetention(t *testing.T) {
+	brokertest.OnStage(t, func(o *brokertest.Options) {
+		o.Ledger.MaxEntriesPerLedger, o.Ledger.RetentionTime, o.Ledger.RetentionBytes = 1, time.Hour, -1
+		o.KeepAliveInterval = 24 * time.Hour
+	}, func(g *brokertest.Stage) {
+		storedAfter := func(retention, wait time.Duration) int64 {
+			g.Broker.Change(func(o *broker.Options) { o.Ledger.RetentionTime = retention })
+			brokertest.Elapse(wait)
+			stats, err := g.Broker.TopicStats(g.T.Context(), brokertest.Name(1))
+			brokertest.Steps(g.T, err, nil)
+			return stats.StorageSize
+		}
+		g.Publish(1, 0, "x")
+		if stored := storedAfter(-1, 90*time.Minute); stored == 0 {
+			g.T.Error("the message is gone although the retention was raised")
+		}
+		if stored := storedAfter(time.Minute, 10*time.Minute); stored != 0 {
+			g.T.Errorf("%d bytes are left after the retention was lowered", stored)
+		}
+	})
+}
+
+type retentionSetting struct{}
+
+func (retentionSetting) Dynamic() []string { return []string{"defaultRetentionSizeInMB"} }
+
+func (retentionSetting) With(map[string]string) (broker.Options, map[string]string, error) {
+	return broker.Options{}, nil, nil
+}
+
+func TestNoRetentionIsStoredBesideAnOlderBroker(t *testing.T) {
+	b, _ := brokertest.Start(t, func(o *brokertest.Options) {
+		o.Settings, o.WithoutStoredRetention = retentionSetting{}, func() []string { return []string{"old"} }
+	})
+	brokertest.Steps(t, b.Settings.StoreSetting(t.Context(), "defaultRetentionSizeInMB", "-1"), access.ErrOlderBroker)
 }

@@ -58,7 +58,7 @@ func newRoot(s *session.Session) *cobra.Command {
 		{"Clusters:",
 			[]*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), manage.Clusters(s), manage.Replication(s),
 				backups.Backup(s), backups.Restore(s), backups.Stores(s), migrate.Command(s), manage.Contexts(s),
-				doctor.Command(s)}},
+				monitor.Settings(s), doctor.Command(s)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 		for _, cmd := range group.commands {

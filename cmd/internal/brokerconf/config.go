@@ -70,6 +70,8 @@ type Config struct {
 	memory                         daemon.Memory
 	nodeRack                       daemon.NodeRack
 	loaded                         *settings.Set // that all of this comes from
+	command                        string
+	args                           []string // for Reload
 }
 
 const unlimited = 1 << 30
@@ -109,7 +111,11 @@ func (c *Config) register() *settings.Set {
 	c.registerMetrics(s)
 	c.registerStorage(s)
 	c.registerStores(s)
-	s.String(&c.Log.Level, "logLevel", "info", "debug, info, warn or error")
+	s.Func("logLevel", "info", "debug, info, warn or error", func(text string) (err error) {
+		c.Log.Level = text
+		c.Options.LogLevel, err = daemon.ParseLevel(text)
+		return err
+	}).Dynamic()
 	s.String(&c.Log.Format, "logFormat", "text", "text or json")
 	return s
 }
@@ -217,7 +223,7 @@ func Parse(name string, args []string) (c *Config, set *settings.Set, data strin
 	if fs.NArg() > 0 {
 		return nil, nil, "", report, fmt.Errorf("unexpected argument %q", settings.RedactArgument(fs.Arg(0), sets))
 	}
-	c = &Config{Everywhere: "localhost"}
+	c = &Config{Everywhere: "localhost", command: name, args: args}
 	set = c.register()
 	c.loaded = set
 	report, err = set.Load(settings.Sources{File: *file, Environ: os.Environ(), Sets: sets, Strict: *strict})
@@ -313,7 +319,7 @@ func (c *Config) BrokerOptions() broker.Options {
 	o.BacklogCache = backlogcache.Options{Bytes: int64(c.backlogCacheMB) << 20}
 	c.policies.fill(&o.Policies, &o.Topic)
 	c.backlog.fill(&o.Policies, &o.Topic)
-	o.Settings = startupSettings{c.loaded}
+	o.Settings = ownSettings{c.loaded}
 	return o
 }
 

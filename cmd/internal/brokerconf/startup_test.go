@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"geminga/pkg/broker"
+	"geminga/pkg/frontend/admin/overview"
 )
 
 // Every dynamic setting reaches the options when it is stored, and is what brokerd was started with when it is not.
 func TestStorable(t *testing.T) {
 	c, _, _, _, err := Parse("test", []string{
 		"--set", "maxPublishRatePerTopicInMessages=7", "--set", "gossipSecretKey=abcdefghijklmnop",
+		"--set", "objectStores=main=file://" + t.TempDir(),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +37,7 @@ func TestStorable(t *testing.T) {
 		"loadBalancerSheddingConditionHitCountThreshold": "4", "loadBalancerNamespaceBundleSplitConditionHitCountThreshold": "4",
 		"forceDeleteNamespaceAllowed": "true", "forceDeleteTenantAllowed": "true", "replicationStartAt": "earliest",
 		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "allowAutoNamespaceCreation": "false",
-		"encryptionRequireOnProducer": "true",
+		"encryptionRequireOnProducer": "true", "logLevel": "debug",
 	}
 	for _, name := range c.BrokerOptions().Settings.Dynamic() {
 		value := other[name]
@@ -58,7 +60,17 @@ func TestStorable(t *testing.T) {
 // sameDynamic compares what dynamic settings may change.
 func sameDynamic(a, b *broker.Options) bool {
 	return a.Admission == b.Admission && a.Limits == b.Limits && a.Cache.CopyEntries == b.Cache.CopyEntries && a.Rules == b.Rules &&
-		a.Topic == b.Topic &&
+		a.Topic == b.Topic && a.LogLevel == b.LogLevel && a.Backup.Interval == b.Backup.Interval &&
+		a.Ledger.RetentionTime == b.Ledger.RetentionTime && a.Ledger.RetentionBytes == b.Ledger.RetentionBytes &&
 		reflect.DeepEqual(a.Policies, b.Policies) && reflect.DeepEqual(a.Authorization, b.Authorization) &&
 		reflect.DeepEqual(a.Load, b.Load)
+}
+
+func TestSettingsThatMustAgreeExist(t *testing.T) {
+	values := new(Config).register().Values()
+	for _, name := range overview.MustAgree() {
+		if _, exists := values[name]; !exists {
+			t.Errorf("there is no setting %s", name)
+		}
+	}
 }

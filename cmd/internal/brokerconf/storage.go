@@ -20,9 +20,10 @@ func (c *Config) registerStorage(s *settings.Set) {
 	s.Duration(&l.MaxRolloverTime, "managedLedgerMaxLedgerRolloverTimeMinutes", 240, time.Minute,
 		"age after which a ledger with entries is closed in any case")
 	s.Int(&c.retentionMinutes, "defaultRetentionTimeInMinutes", 0, settings.Range{Min: -1, Max: unlimited / 60},
-		"how long a full ledger is kept when no durable subscription needs it; -1: for ever; 0, of either: no time").In("minutes")
+		"how long a full ledger is kept when no durable subscription needs it; -1: for ever; 0, of either: no time").
+		In("minutes").Dynamic()
 	s.Int(&c.retentionMB, "defaultRetentionSizeInMB", 0, settings.Range{Min: -1, Max: unlimited},
-		"how much of a topic is kept when no durable subscription needs it; -1: all; 0, of either: nothing").In("MiB")
+		"how much of a topic is kept when no durable subscription needs it; -1: all; 0, of either: nothing").In("MiB").Dynamic()
 	s.Duration(&l.RetentionCheckInterval, "retentionCheckIntervalInSeconds", 120, time.Second,
 		"how often ledgers that nobody needs any more are looked for where no event tells")
 	s.Duration(&l.LedgerStallTimeout, "ledgerStallTimeoutMillis", 250, time.Millisecond,

@@ -64,7 +64,8 @@ func (c *Config) registerStores(s *settings.Set) {
 	s.Duration(&b.VerifyInterval, "objectStoreVerifyIntervalSeconds", 86400, time.Second,
 		"between the beginnings of two such verifications, unless one takes longer")
 	s.String(&b.Store, "backupStore", "", "name of the store for backups; empty: default, or else the first of objectStores")
-	s.DurationOrNone(&b.Interval, "backupIntervalSeconds", 0, time.Second, "between two backups; 0: only by geminga backup")
+	s.DurationOrNone(&b.Interval, "backupIntervalSeconds", 0, time.Second, "between two backups; 0: only by geminga backup").
+		Dynamic()
 	s.Int(&st.retentionHours, "backupRetentionHours", 168, settings.Range{Min: 0, Max: 100 * 365 * 24},
 		"backups are deleted at this age, except for the newest; 0: never").In("hours")
 }
@@ -157,7 +158,12 @@ func (c *Config) checkStores() error {
 	switch {
 	case b.Store != "" && !names[b.Store]:
 		return fmt.Errorf("%w: backupStore is %.100q, and there is no store of that name", settings.ErrBadSetting, b.Store)
-	case b.Interval > 0 && len(names) == 0:
+	}
+	return c.checkBackupInterval()
+}
+
+func (c *Config) checkBackupInterval() error {
+	if c.Options.Backup.Interval > 0 && len(c.stores.all()) == 0 {
 		return fmt.Errorf("%w: backupIntervalSeconds is set, but %w", settings.ErrBadSetting,
 			cmp.Or(c.stores.driverProblem(), tiering.ErrNoStores))
 	}

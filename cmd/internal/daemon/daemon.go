@@ -24,6 +24,8 @@ type Command struct {
 	Name string
 	Doc  string
 	Run  func(ctx context.Context, args []string) error
+	// Reloads says that the command calls OnHangup. SIGHUP ends other commands.
+	Reloads bool
 }
 
 // ExitError is an error with an exit code of its own, for commands whose result is more than yes or no.
@@ -67,6 +69,9 @@ func (p Program) Main(args []string) int {
 	for _, c := range p.Commands {
 		if c.Name != args[0] {
 			continue
+		}
+		if c.Reloads {
+			ctx = context.WithValue(ctx, hangupsKey{}, watchHangups(ctx, stop))
 		}
 		return p.finish(c.Run(ctx, args[1:]))
 	}
@@ -140,15 +145,29 @@ func (s *Sets) Set(v string) error {
 type LogOptions struct {
 	Level  string // debug, info, warn, error
 	Format string // text or json
+	// InForce, if not nil, gets the Level, and can change it later.
+	InForce *slog.LevelVar
+}
+
+// ParseLevel reads the setting logLevel.
+func ParseLevel(text string) (level slog.Level, _ error) {
+	if level.UnmarshalText([]byte(text)) != nil {
+		return 0, fmt.Errorf("%q is none of debug, info, warn, error", text)
+	}
+	return level, nil
 }
 
 // NewLogger writes to standard error.
 func NewLogger(o LogOptions) (*slog.Logger, error) {
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(o.Level)); err != nil {
-		return nil, fmt.Errorf("logLevel: %q is none of debug, info, warn, error", o.Level)
+	level, err := ParseLevel(o.Level)
+	if err != nil {
+		return nil, fmt.Errorf("logLevel: %w", err)
 	}
 	opts := &slog.HandlerOptions{Level: level}
+	if o.InForce != nil {
+		o.InForce.Set(level)
+		opts.Level = o.InForce
+	}
 	switch o.Format {
 	case "text":
 		return slog.New(slog.NewTextHandler(os.Stderr, opts)), nil

@@ -35,14 +35,19 @@ func readFile(path string) ([]line, error) {
 	return lines, nil
 }
 
-// doubtLines warns of values that are read as they stand, as in Pulsar, although their authors hardly mean that.
+// doubtLines warns of lines that are read as they stand, as in Pulsar, although their authors hardly mean that.
 func (l *loading) doubtLines(lines []line) {
 	comment, quoted := regexp.MustCompile(`\s#|#\s`), regexp.MustCompile(`^\s*(".*"|'.*')$`)
+	earlier := map[*Setting]string{} // where each was set
 	for _, g := range lines {
 		st := l.named[g.name]
 		if st == nil {
 			continue
 		}
+		if at, twice := earlier[st]; twice {
+			l.doubt("%s: %s is also set in %s; the later line counts", g.source, g.name, at)
+		}
+		earlier[st] = g.source
 		shown := g.name + "=" + g.value
 		if st.hides(g.value) {
 			shown = g.name + "=" + masked

@@ -55,7 +55,8 @@ func TestValuesThatAreHardlyMeant(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	wantDoubts(t, report, "x.conf:2: bookies=ops # mine: the #", "x.conf:3: password=*****: the #",
-		`x.conf:4: clusterName="c": the quotes`, "is not UTF-8")
+		"x.conf:4: clusterName is also set in", `x.conf:4: clusterName="c": the quotes`, "x.conf:5: clusterName is also set in",
+		"is not UTF-8")
 }
 
 func TestMixedEncodingsAreRefused(t *testing.T) {

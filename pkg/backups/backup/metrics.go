@@ -32,10 +32,10 @@ func (s *Service) setUpMetrics() error {
 		if last := status.Last; last != nil {
 			o.ObserveInt64(age, int64(time.Since(last.Time).Seconds()))
 			o.ObserveInt64(size, last.Bytes)
-		} else if s.opts.Interval > 0 {
+		} else if s.Options().Interval > 0 {
 			o.ObserveInt64(age, int64(time.Since(s.started).Seconds()))
 		}
-		o.ObserveInt64(interval, int64(s.opts.Interval.Seconds()))
+		o.ObserveInt64(interval, int64(s.Options().Interval.Seconds()))
 		for job, failure := range map[string]string{"backup": status.LastError, "collect": status.CollectError} {
 			o.ObserveInt64(failing, int64(min(len(failure), 1)), metric.WithAttributes(attribute.String("work", job)))
 		}

@@ -96,9 +96,10 @@ type Service struct {
 	groups  atomic.Pointer[GroupReader]
 	running sync.WaitGroup // the jobs
 
-	repaired    atomic.Int64  // ledgers
-	suspected   chan struct{} // holds one while there are suspects
-	duplicating chan struct{} // holds one while second copies are made
+	interval    atomic.Pointer[time.Duration] // nil: that of opts
+	repaired    atomic.Int64                  // ledgers
+	suspected   chan struct{}                 // holds one while there are suspects
+	duplicating chan struct{}                 // holds one while second copies are made
 
 	mu struct {
 		sync.Mutex
@@ -130,7 +131,16 @@ func New(o Options, env Env) (*Service, error) {
 }
 
 // Options returns those in force.
-func (s *Service) Options() Options { return s.opts }
+func (s *Service) Options() Options {
+	o := s.opts
+	if changed := s.interval.Load(); changed != nil {
+		o.Interval = *changed
+	}
+	return o
+}
+
+// SetInterval replaces Options.Interval. The schedule follows within a minute.
+func (s *Service) SetInterval(d time.Duration) { s.interval.Store(&d) }
 
 // Changed is the callback of a watch on metadata.BackupPrefix.
 func (s *Service) Changed(items []metadata.Item, synced bool) {
@@ -212,7 +222,7 @@ func due(last time.Time, failure string, interval time.Duration) bool {
 }
 
 func (s *Service) tick() time.Duration {
-	return min(time.Minute, s.opts.CollectInterval, s.opts.VerifyInterval, cmp.Or(s.opts.Interval/4, time.Hour))
+	return min(time.Minute, s.opts.CollectInterval, s.opts.VerifyInterval, cmp.Or(s.Options().Interval/4, time.Hour))
 }
 
 // leads reports that this broker does the scheduled work, and returns the status by which that is due.
@@ -245,7 +255,7 @@ func (s *Service) Run() {
 }
 
 func (s *Service) backupDue(st *Status) bool {
-	return due(st.LastAttempt, st.LastError, s.opts.Interval)
+	return due(st.LastAttempt, st.LastError, s.Options().Interval)
 }
 
 func (s *Service) collectDue(st *Status) bool {

@@ -2,7 +2,9 @@ package access
 
 import (
 	"context"
+	"maps"
 
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/security/quota"
 	"geminga/pkg/storage/metadata"
 )
@@ -35,8 +37,10 @@ func (s *Store) ChangeQuota(ctx context.Context, c quota.Change) error {
 	if err := c.Validate(); err != nil {
 		return err
 	}
-	return s.change(ctx, func() ([]metadata.Operation, error) {
+	var change audit.Change
+	err := s.change(ctx, func() ([]metadata.Operation, error) {
 		q := s.Limiter.Of(c.Entity)
+		before := maps.Clone(q.Rates)
 		isNew := len(q.Rates) == 0
 		for key, rate := range c.Rates {
 			delete(q.Rates, key)
@@ -44,6 +48,7 @@ func (s *Store) ChangeQuota(ctx context.Context, c quota.Change) error {
 				q.Rates[key] = *rate
 			}
 		}
+		change = audit.Difference(c.Entity.Resource(), before, q.Rates)
 		switch key := keyOf(quotasPrefix, c.User, c.ClientID); {
 		case len(q.Rates) == 0:
 			return []metadata.Operation{metadata.Delete(key)}, nil
@@ -53,4 +58,8 @@ func (s *Store) ChangeQuota(ctx context.Context, c quota.Change) error {
 			return []metadata.Operation{put(key, q)}, nil
 		}
 	})
+	if err == nil {
+		audit.NoteChange(ctx, change)
+	}
+	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"geminga/pkg/broker/access"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
@@ -38,7 +39,15 @@ func (a *Authorizer) Authorize(ctx context.Context, id auth.Identity, r authz.Re
 	if err := a.checkTopic(ctx, *r.Topic); !errors.Is(err, ErrNoSuchTopic) {
 		return err
 	}
-	return a.DecideNow(ctx, id, creationOf(r)).Err
+	return noted(ctx, r, a.DecideNow(ctx, id, creationOf(r))).Err
+}
+
+// noted passes a denial on to the audit record of the request.
+func noted(ctx context.Context, r authz.Request, d authz.Decision) authz.Decision {
+	if errors.Is(d.Err, authz.ErrDenied) {
+		audit.NoteDenial(ctx, audit.Denial{Resource: r.Resource(), Reason: d.Err.Error()})
+	}
+	return d
 }
 
 func creationOf(r authz.Request) authz.Request { return authz.OnTopic(authz.CreateByUse, *r.Topic, "") }
@@ -47,9 +56,9 @@ func creationOf(r authz.Request) authz.Request { return authz.OnTopic(authz.Crea
 // lag behind a grant that another broker has just stored, so a denial is confirmed by reading the metadata.
 func (a *Authorizer) Decide(ctx context.Context, id auth.Identity, r authz.Request) authz.Decision {
 	if d := a.DecideByWatch(id, r); d.Err == nil || r.Need == authz.Superuser {
-		return d
+		return noted(ctx, r, d)
 	}
-	return a.DecideNow(ctx, id, r)
+	return noted(ctx, r, a.DecideNow(ctx, id, r))
 }
 
 // DecideNow is Decide that always reads the metadata.

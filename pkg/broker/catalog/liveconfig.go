@@ -15,6 +15,7 @@ type liveConfig struct {
 
 	rules         atomic.Pointer[TopicRules]
 	defaults      atomic.Pointer[policy.Policies] // Options.Policies
+	retention     atomic.Pointer[policy.Retention]
 	authorization atomic.Pointer[authz.Rules]
 	grantChanges  atomic.Int64 // counts changes of authorization and of stored permissions
 }
@@ -23,6 +24,7 @@ func newLiveConfig(o *Options) *liveConfig {
 	c := &liveConfig{opts: o}
 	c.rules.Store(&o.Rules)
 	c.defaults.Store(&o.Policies)
+	c.retention.Store(&o.Retention)
 	c.authorization.Store(&o.Authorization)
 	return c
 }
@@ -44,7 +46,7 @@ func (c *liveConfig) effectivePolicies(topic, namespace policy.Policies) policy.
 	}
 	inherited := topic.Globals().Over(namespace.Over(broker))
 	p := topic.WithOperatorsRetention(func() *policy.Retention {
-		return cmp.Or(inherited.Retention, &c.opts.Retention)
+		return cmp.Or(inherited.Retention, c.retention.Load())
 	}).Over(inherited)
 	if o.ValidationEnforced { // cannot be turned off, as in Pulsar
 		p.SchemaValidation = new(true)

@@ -82,13 +82,14 @@ func (c *Catalog) Follow(changed func(keys []string)) {
 }
 
 // Reconfigure puts the dynamic options in force.
-func (c *Catalog) Reconfigure(rules TopicRules, defaults policy.Policies, roles authz.Rules) {
+func (c *Catalog) Reconfigure(rules TopicRules, defaults policy.Policies, roles authz.Rules, retention policy.Retention) {
 	authorization := c.config.opts.Authorization
 	authorization.Superusers, authorization.Replicators = roles.Superusers, roles.Replicators
 	c.config.rules.Store(&rules)
 	c.config.authorization.Store(&authorization)
 	c.config.grantChanges.Add(1)
 	c.config.defaults.Store(&defaults)
+	c.config.retention.Store(&retention)
 }
 
 // Rules returns those in force. The caller must not change them.

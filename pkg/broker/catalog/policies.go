@@ -10,6 +10,8 @@ import (
 
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/observe/audit"
+	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
 	"geminga/pkg/topics/topic"
@@ -145,6 +147,21 @@ type policyLevel struct {
 	below     policy.Policies // what it inherits
 }
 
+// change describes an edit for the audit trail. It says which properties have changed, but not their values, which may be secrets.
+func (l *policyLevel) change(before, now policy.Policies) audit.Change {
+	for name, value := range now.Properties {
+		old, had := before.Properties[name]
+		now.Properties[name] = "***"
+		if had && old != value {
+			now.Properties[name] = "*** (changed)"
+		}
+	}
+	for name := range before.Properties {
+		before.Properties[name] = "***"
+	}
+	return audit.Difference(authz.Request{Namespace: l.namespace, Topic: l.topic}.Resource(), before, now)
+}
+
 // editPolicies stores the change under the condition that exists returns.
 func (ps *Policies) editPolicies(
 	ctx context.Context, level policyLevel, edit func(*policy.Policies), exists func(context.Context) (metadata.Txn, error),
@@ -183,6 +200,7 @@ func (ps *Policies) editPolicies(
 			return err
 		}
 		if _, err = ps.meta.Commit(ctx, guard.If(key, r.version).Then(metadata.Put(key, value))); err == nil {
+			audit.NoteChange(ctx, level.change(before, now))
 			ps.watch.awaitChange(ctx, key, r.version)
 		}
 		return err

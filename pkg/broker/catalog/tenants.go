@@ -12,6 +12,7 @@ import (
 
 	"geminga/pkg/keyspace"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
 )
@@ -138,7 +139,11 @@ func (tn *Tenants) UpdateTenant(ctx context.Context, name string, info []byte) e
 		if err != nil {
 			return err
 		}
-		return tn.putTenant(ctx, name, item, info, metastore.ErrConflict)
+		err = tn.putTenant(ctx, name, item, info, metastore.ErrConflict)
+		if err == nil {
+			audit.NoteChange(ctx, audit.Change{Resource: "tenant:" + name, Old: string(item.Value), New: string(info)})
+		}
+		return err
 	})
 }
 

@@ -4,20 +4,21 @@ import (
 	"math"
 	"time"
 
-	"geminga/pkg/log/managedledger"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/topics/topic"
 )
 
 // retention is how long, and up to what size, acknowledged messages are kept.
 func (tp *topicPolicies) retention() (time.Duration, int64) {
-	if _, moving := markOf(tp.inForce.Load()); moving {
-		return -1, -1
+	ts := tp.topics
+	if _, moving := markOf(tp.inForce.Load()); moving || ts.meta.Watch != nil && !ts.opts.KnowsAllSettings() {
+		return -1, -1 // a stored default may keep more than the broker's own
 	}
 	if r := tp.inForce.Load().Retention; r != nil {
 		return r.Time(), r.Bytes()
 	}
-	return tp.topics.opts.Ledger.RetentionTime, tp.topics.opts.Ledger.RetentionBytes
+	defaults := ts.dynamic.Load()
+	return defaults.RetentionTime, defaults.RetentionBytes
 }
 
 // MayDelete is false at startup, until the watches have delivered all stored settings and policies. Until then a topic follows
@@ -55,8 +56,8 @@ var quotaActionNames = map[string]topic.QuotaAction{
 	policy.EvictBacklog: topic.EvictBacklog,
 }
 
-// RetentionOf returns the broker's retention as a policy.
-func RetentionOf(o managedledger.Options) policy.Retention {
+// Retention returns the broker's retention as a policy.
+func (o DynamicOptions) Retention() policy.Retention {
 	r := policy.Retention{Minutes: int32(min(o.RetentionTime/time.Minute, math.MaxInt32)), MB: o.RetentionBytes >> 20}
 	if o.RetentionTime < 0 {
 		r.Minutes = -1

@@ -49,7 +49,7 @@ func (ts *Registry) nextCheck(ctx context.Context) bool {
 // inactivity returns the rules for deleting the topic when it is unused. As in Pulsar, it stays as long as retention keeps
 // its messages. A declared topic always stays.
 func (tp *topicPolicies) inactivity() catalog.TopicRules {
-	r, p, retention := *tp.topics.catalog.Rules(), tp.inForce.Load(), tp.topics.opts.Ledger.RetentionTime
+	r, p, retention := *tp.topics.catalog.Rules(), tp.inForce.Load(), tp.topics.dynamic.Load().RetentionTime
 	if i := p.InactiveTopics; i != nil {
 		r.DeleteInactive, r.CaughtUp, r.InactiveAfter = i.Delete, i.Mode == policy.CaughtUp, max(1,
 			time.Duration(i.Seconds)*time.Second)

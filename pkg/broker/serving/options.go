@@ -69,6 +69,10 @@ type DynamicOptions struct {
 	MaxLoads      int // topics that open at a time; 0: no limit
 	MaxIdleTopics int // open topics that nobody uses; 0: no limit
 	CopyEntries   bool
+
+	// These replace those of Options.Ledger.
+	RetentionTime  time.Duration
+	RetentionBytes int64
 }
 
 // New starts the executors of topics and subscriptions; StopExecutors ends them.
@@ -163,7 +167,7 @@ func (ts *Registry) OptionsAsPolicies() policy.Policies {
 		inactive.Mode = policy.CaughtUp
 	}
 	return policy.Policies{
-		Retention:      new(RetentionOf(ts.opts.Ledger)),
+		Retention:      new(ts.dynamic.Load().Retention()),
 		InactiveTopics: inactive, CompactionThreshold: new(int64(0)), Replication: []string{cluster},
 
 		PublishRate: map[string]*policy.PublishRate{cluster: {Messages: publish.Messages, Bytes: publish.Bytes}},

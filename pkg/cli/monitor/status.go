@@ -61,9 +61,9 @@ func showStatus(ctx context.Context, c session.Call) error {
 	return err
 }
 
-// Problems says which brokers, bookies and groups do not work.
+// Problems says which brokers, bookies and groups do not work, and in which settings the brokers disagree.
 func Problems(o adminclient.Overview) []string {
-	problems := []string{}
+	problems := append([]string{}, o.SettingConflicts...)
 	for _, b := range o.AbsentBrokers {
 		if b.State == "missing" {
 			problems = append(problems,

@@ -89,7 +89,9 @@ func TestBadInputAboutAccess(t *testing.T) {
 		204 root PUT $O/users?name=u {"password":"SECRET"}
 		404 root DELETE $O/users?name=v
 		400 root POST $O/quotas {"rates":{"producer_byte_rate":1}}`, "$O", pathOwn))
-	if strings.Contains(g.log.String(), "SECRET") {
-		t.Error("a password is in the log")
+	for _, r := range g.log.Take() {
+		if strings.Contains(r.Line, "SECRET") {
+			t.Errorf("a password is in %s", r.Line)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/security/auth"
 )
@@ -29,6 +30,7 @@ func (h *handler) authenticate(w http.ResponseWriter, r *http.Request) (*http.Re
 			w.Header().Set("Www-Authenticate", "Bearer")
 		}
 		health.WriteReason(w, http.StatusUnauthorized, "Authentication required: "+err.Error())
+		h.opts.Broker.Core.Audit.Write(audit.RefusedLogin("rest", r, err))
 	}
 	h.opts.Logger.Debug("request not authenticated", "remote", r.RemoteAddr, "error", err)
 	return r, false

@@ -1,11 +1,9 @@
 package admin
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,31 +13,34 @@ import (
 
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/pulsar"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/testkit/authtest"
 )
 
 type guardedPort struct {
-	t   *testing.T
-	h   http.Handler
-	log bytes.Buffer
+	t     *testing.T
+	h     http.Handler
+	log   authtest.AuditLog
+	trail *audit.Trail
 }
 
 // newGuardedPort serves a real broker with the topic acme/n/t. The stranger is the admin of another tenant.
 func newGuardedPort(t *testing.T, changes ...func(*Options)) *guardedPort {
-	client := memoryBookies(t).Client()
+	g, client := &guardedPort{t: t}, memoryBookies(t).Client()
 	a, bad := auth.New(auth.Options{Providers: []auth.Provider{authtest.RoleAsToken{}}})
 	s, err := broker.Open(t.Context(), broker.Options{
-		Bookies: client, Store: client, Watch: client.Watch, Loops: 1,
+		Bookies: client, Store: client, Watch: client.Watch, Loops: 1, Logger: g.log.Logger(),
 		Authenticator: a, Authorization: authz.Rules{Enabled: true, Superusers: []string{"root"}},
 	}, pulsar.New(pulsar.Options{ListenAddress: "127.0.0.1:0"}))
 	if err := cmp.Or(bad, err); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
-	g, o := &guardedPort{t: t}, optionsFor(BrokerOf(s))
-	o.Authenticator, o.AuthenticateMetrics, o.Pprof, o.Logger = a, true, true, slog.New(slog.NewTextHandler(&g.log, nil))
+	o := optionsFor(BrokerOf(s))
+	g.trail = s.Audit
+	o.Authenticator, o.AuthenticateMetrics, o.Pprof = a, true, true
 	o.Worker.AllowTenantCode = true
 	for _, change := range changes {
 		change(&o)
@@ -197,25 +198,4 @@ func TestGrantsEnd(t *testing.T) {
 		204 root POST $A/tenants/acme {"adminRoles":["next"]}
 		403 admin GET $N
 		200 next GET $N`)
-}
-
-func TestAuditLines(t *testing.T) {
-	g := newGuardedPort(t)
-	g.log.Reset()
-	g.run(`
-		200 admin GET $T
-		403 stranger GET $T
-		204 admin POST $N/permissions/a%0Ab ["produce"]
-		204 admin PUT $N/property/password/SECRET
-		204 admin POST $N/offloadPolicies {"managedLedgerOffloadDriver":"S3","s3ManagedLedgerOffloadCredentialSecret":"SECRET"}
-		204 root DELETE $T/t?force=true&token=SECRET`)
-	want := `role=stranger remote=192.0.2.1:1234 method=GET path=/admin/v2/persistent/acme/n status=403
-role=admin remote=192.0.2.1:1234 method=POST path=/admin/v2/namespaces/acme/n/permissions/a%0Ab status=204 body="[\"produce\"]"
-role=admin remote=192.0.2.1:1234 method=PUT path=/admin/v2/namespaces/acme/n/property/password/*** status=204
-role=admin remote=192.0.2.1:1234 method=POST path=/admin/v2/namespaces/acme/n/offloadPolicies status=204
-role=root remote=192.0.2.1:1234 method=DELETE path=/admin/v2/persistent/acme/n/t status=204 query="force=true"
-`
-	if got := regexp.MustCompile(`time=\S+ level=INFO msg=Audit `).ReplaceAllString(g.log.String(), ""); got != want {
-		t.Errorf("logged:\n%s", got)
-	}
 }

@@ -139,7 +139,7 @@ func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *su
 	a.overview = overview.New(overview.Sources{
 		Version: brokers.Version, Counters: core.Stats.Counters, Readiness: probes.Readiness, Storage: o.Storage,
 		Live: brokers.Live, Leader: brokers.Leader, PulseAt: a.pulseAt, Topics: a.inventory.Current,
-		Backups: backupsOf(core.Backups), Roster: o.Roster, Rack: core.Options.Rack,
+		Backups: backupsOf(core.Backups), Roster: o.Roster, Rack: core.Options.Rack, Settings: core.Settings.RuntimeSettings,
 	})
 	a.checkup = checkup{
 		Daemon: o.Daemon, Standalone: core.Options.Standalone, Live: brokers.Live, ReportAt: a.reportAt, Topics: a.inventory.Current,

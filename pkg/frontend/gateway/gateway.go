@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/security/auth"
@@ -33,6 +34,7 @@ type Gateway struct {
 	Authorizer    Authorizer
 	Origins       *origin.Guard
 	Logger        *slog.Logger
+	Audit         *audit.Trail // may be nil
 }
 
 // Errors for which Refuse has a status.
@@ -72,11 +74,24 @@ func (g *Gateway) Identify(r *http.Request, authorization string) (auth.Identity
 	case errors.Is(err, auth.ErrUnavailable):
 		return id, err
 	case err != nil:
+		g.Audit.Write(audit.RefusedLogin("gateway", r, err))
 		return id, fmt.Errorf("%w: %w", errUnauthenticated, err)
 	case authorization != "" || id.Method == auth.MethodToken:
 		return id, nil
 	}
 	return id, foreign
+}
+
+// Authorize returns nil if a client has a permission. It may block.
+func (g *Gateway) Authorize(ctx context.Context, id auth.Identity, need authz.Request) error {
+	err := g.Authorizer.Authorize(ctx, id, need)
+	if errors.Is(err, authz.ErrDenied) {
+		g.Audit.Write(audit.Record{
+			Source: audit.Source{Protocol: "gateway", Role: id.Role, OriginalRole: id.Original, Remote: id.Host.String()},
+			Action: string(need.Need), Resource: need.Resource(), Outcome: audit.Denied, Reason: err.Error(),
+		})
+	}
+	return err
 }
 
 // Segments returns the unescaped parts of the path after a prefix.

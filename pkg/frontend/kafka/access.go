@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,7 +22,6 @@ type accessCall struct {
 	Store      *access.Store
 	Authorizer *catalog.Authorizer
 	Who        auth.Identity
-	Audit      *slog.Logger // gets a line for each change
 }
 
 var (
@@ -75,7 +73,6 @@ func serveAccess[R kmsg.Request](least, most int16, handle func(accessCall, cont
 		ctx, cancel := context.WithTimeout(ctx, adminPatience)
 		defer cancel()
 		records, who := c.front.core.Catalog, c.identity
-		audit := c.front.log.With("role", who.Role, "remote", c.remote)
-		return handle(accessCall{Store: records.Access, Authorizer: records.Authorizer, Who: who, Audit: audit}, ctx, req)
+		return handle(accessCall{Store: records.Access, Authorizer: records.Authorizer, Who: who}, ctx, req)
 	})
 }

@@ -66,13 +66,7 @@ func (c accessCall) CreateACLs(ctx context.Context, req *kmsg.CreateACLsRequest)
 	faults := make([]error, len(req.Creations))
 	var valid []acl.Binding
 	for i, r := range req.Creations {
-		b := acl.Binding{
-			Pattern: acl.Pattern{
-				ResourceType: acl.ResourceType(r.ResourceType), PatternType: patternIn(req.Version, r.ResourcePatternType),
-				Name: r.ResourceName,
-			},
-			Principal: r.Principal, Host: r.Host, Operation: acl.Operation(r.Operation), Permission: acl.Permission(r.PermissionType),
-		}
+		b := bindingIn(req.Version, r)
 		faults[i] = cmp.Or(err, b.Validate())
 		if faults[i] == nil {
 			valid = append(valid, b)
@@ -80,7 +74,6 @@ func (c accessCall) CreateACLs(ctx context.Context, req *kmsg.CreateACLsRequest)
 	}
 	if len(valid) > 0 {
 		err = c.Store.CreateACLs(ctx, valid)
-		c.auditACLs("CreateAcls", valid, err)
 	}
 	resp := kmsg.NewPtrCreateACLsResponse()
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(faults))
@@ -90,12 +83,12 @@ func (c accessCall) CreateACLs(ctx context.Context, req *kmsg.CreateACLsRequest)
 	return resp
 }
 
-func (c accessCall) auditACLs(request string, bindings []acl.Binding, err error) {
-	if err != nil {
-		return
-	}
-	for _, b := range bindings {
-		c.Audit.Info("Audit", "request", request, "acl", b.String())
+func bindingIn(version int16, r kmsg.CreateACLsRequestCreation) acl.Binding {
+	return acl.Binding{
+		Pattern: acl.Pattern{
+			ResourceType: acl.ResourceType(r.ResourceType), PatternType: patternIn(version, r.ResourcePatternType), Name: r.ResourceName,
+		},
+		Principal: r.Principal, Host: r.Host, Operation: acl.Operation(r.Operation), Permission: acl.Permission(r.PermissionType),
 	}
 }
 
@@ -137,9 +130,7 @@ func (c accessCall) deleteMatching(ctx context.Context, f *aclFilters) (found []
 	for b := range f.exact {
 		found = append(found, b)
 	}
-	found, err = c.Store.DeleteACLs(ctx, found)
-	c.auditACLs("DeleteAcls", found, err)
-	return found, err
+	return c.Store.DeleteACLs(ctx, found)
 }
 
 // aclFilters are those of a request, with their indexes. Tools delete thousands of bindings by exact filters, which need no search.

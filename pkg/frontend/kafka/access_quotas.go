@@ -3,7 +3,6 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -95,7 +94,7 @@ func (c accessCall) AlterQuotas(ctx context.Context, req *kmsg.AlterClientQuotas
 		change, invalid := quotaChangeIn(entry)
 		err := cmp.Or(denied, invalid)
 		if err == nil && !req.ValidateOnly {
-			err = c.changeQuota(ctx, change)
+			err = c.Store.ChangeQuota(ctx, change)
 		}
 		var answer kmsg.AlterClientQuotasResponseEntry
 		answer.ErrorCode, answer.ErrorMessage = accessResult(err)
@@ -105,15 +104,6 @@ func (c accessCall) AlterQuotas(ctx context.Context, req *kmsg.AlterClientQuotas
 		resp.Entries = append(resp.Entries, answer)
 	}
 	return resp
-}
-
-func (c accessCall) changeQuota(ctx context.Context, change quota.Change) error {
-	if err := c.Store.ChangeQuota(ctx, change); err != nil {
-		return err
-	}
-	text, err := json.Marshal(change)
-	c.Audit.Info("Audit", "request", "AlterClientQuotas", "change", string(text))
-	return err
 }
 
 func quotaChangeIn(entry kmsg.AlterClientQuotasRequestEntry) (quota.Change, error) {

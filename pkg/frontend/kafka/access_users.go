@@ -109,10 +109,5 @@ func (c accessCall) changeUser(ctx context.Context, change access.UserChange) er
 	if err := c.Authorizer.AuthorizeUserChange(ctx, c.Who, change.Name); err != nil {
 		return err
 	}
-	if err := c.Store.ChangeUser(ctx, change); err != nil {
-		return err
-	}
-	c.Audit.Info("Audit", "request", "AlterUserScramCredentials", "user", change.Name,
-		"set", len(change.Set), "deleted", len(change.Delete))
-	return nil
+	return c.Store.ChangeUser(ctx, change)
 }

@@ -105,15 +105,6 @@ func administer[T any, K comparable](
 	return errs
 }
 
-// audit logs a change that has succeeded, and returns err.
-func (c *client) audit(request string, name naming.TopicName, err error) error {
-	if err == nil {
-		c.front.log.Info("Kafka client changed a topic", "request", request, "topic", name.String(), "role",
-			c.identity.Role, "remote", c.remote)
-	}
-	return err
-}
-
 // configsOf returns what decides the configs of a topic.
 func (f *Frontend) configsOf(ctx context.Context, name naming.TopicName) (t topicconfig.Topic, err error) {
 	policies := f.core.Catalog.Policies

@@ -3,12 +3,14 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/frontend/kafka/groupconfig"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/security/authz"
 )
 
@@ -77,20 +79,31 @@ func alterConfigs(ctx context.Context, c *client, r configResource, validateOnly
 		return err
 	}
 	var refused error
+	var change audit.Change
 	err = c.front.core.Catalog.Policies.EditTopicPolicies(ctx, info.Name, func(p *policy.Policies) {
 		t.Own = *p
 		configs := t.Configs()
 		if refused = edit(configs); refused == nil {
+			change = audit.Difference(c.front.topicResource(r.name), t.Configs(), configs)
 			*p = t.With(configs)
 		}
 	})
-	return c.audit("AlterConfigs", info.Name, cmp.Or(refused, err))
+	if err = cmp.Or(refused, err); err == nil {
+		audit.NoteChange(ctx, change) // in place of the one in the terms of policies
+	}
+	return err
 }
 
 func alterGroupConfigs(ctx context.Context, c *client, id string, validateOnly bool, edit func(editable) error) error {
-	err := c.front.shares.AlterConfigs(ctx, c.identity, id, validateOnly, func(g *groupconfig.Record) error { return edit(g) })
-	if err == nil && !validateOnly {
-		c.front.log.Info("Kafka client changed the configs of a group", "group", id, "role", c.identity.Role, "remote", c.remote)
+	var change audit.Change
+	err := c.front.shares.AlterConfigs(ctx, c.identity, id, validateOnly, func(g *groupconfig.Record) error {
+		before := json.RawMessage(asJSON(g))
+		err := edit(g)
+		change = audit.Difference("group:"+id, before, g)
+		return err
+	})
+	if err == nil {
+		audit.NoteChange(ctx, change)
 	}
 	return aboutGroup(err)
 }

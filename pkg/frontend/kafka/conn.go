@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/ingress"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/sys/eventloop"
 )
@@ -35,6 +36,7 @@ type conn struct {
 	front  *Frontend
 	ctx    context.Context // ends with the connection
 	cancel context.CancelFunc
+	noting context.Context // ctx with the notes of the auditor, for handlers
 
 	// Only the loop uses these.
 	opened        time.Time
@@ -48,12 +50,14 @@ type conn struct {
 	login   login
 	fetcher fetcher
 	quota   quotaMeter
+	auditor auditor
 }
 
 func (f *Frontend) newConn(base *ingress.Conn, sasl bool) ingress.Session {
 	c := &conn{Conn: base, front: f, opened: base.IO.Loop().Now()}
 	c.ctx, c.cancel = context.WithCancel(f.core.Lifecycle.Context)
 	c.client = client{front: f, peer: base, remote: base.Remote, listener: base.Listener, accepted: time.Now()}
+	c.auditor.client, c.noting = &c.client, audit.WithNotes(c.ctx, &c.auditor.notes)
 	c.login = newLogin(c.ctx, &c.client, sasl)
 	c.quota = quotaMeter{client: &c.client, limiter: &f.core.Catalog.Access.Limiter}
 	c.pipeline = pipeline{socket: base, afterWork: c.afterWork}
@@ -202,8 +206,9 @@ func (c *conn) decodeAndHandle(h header, body []byte, a *answer) error {
 		if r.bad || req.ReadFrom(r.b) != nil {
 			return fmt.Errorf("%w: %s, version %d", errMalformed, kmsg.NameForKey(h.key), h.version)
 		}
-		resp = key.handle(c.ctx, c, req)
+		resp = key.handle(c.noting, c, req)
 		resp.SetVersion(h.version)
+		c.auditor.answered(req, resp)
 	}
 	if _, silent := resp.(noAnswer); silent {
 		return nil

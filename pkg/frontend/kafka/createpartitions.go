@@ -3,11 +3,13 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/security/authz"
 )
 
@@ -30,7 +32,8 @@ func handleCreatePartitions(ctx context.Context, c *client, req *kmsg.CreatePart
 			case req.ValidateOnly:
 				return nil
 			}
-			return c.audit("CreatePartitions", t.Name, c.front.own.Topics(c.front.core).Grow(ctx, t.Name, int(wanted.Count)))
+			audit.NoteChange(ctx, audit.Change{Resource: c.front.topicResource(wanted.Topic), Old: strconv.Itoa(t.Partitions)})
+			return c.front.own.Topics(c.front.core).Grow(ctx, t.Name, int(wanted.Count))
 		})
 	resp := kmsg.NewPtrCreatePartitionsResponse()
 	for i, err := range errs {

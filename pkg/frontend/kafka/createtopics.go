@@ -69,7 +69,7 @@ func createTopic(
 		if err := records.Namespaces.UseNamespaceAsAdmin(ctx, name.NamespaceName()); err != nil {
 			return err
 		}
-		if err := c.audit("CreateTopics", name, records.CreatePartitionsWith(ctx, name, partitions, made.Own)); err != nil {
+		if err := records.CreatePartitionsWith(ctx, name, partitions, made.Own); err != nil {
 			return err
 		}
 		if info, err := records.Describe(ctx, name); err == nil {

@@ -3,10 +3,12 @@ package kafka
 import (
 	"context"
 	"errors"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/kafkalog/kafkaimport"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
 )
@@ -30,6 +32,9 @@ func handleDeleteRecords(ctx context.Context, c *client, req *kmsg.DeleteRecords
 			err = confirmOwner(&p)
 		}
 		if err == nil {
+			old, _ := p.start(ctx) // if that fails, so does the deletion
+			resource := c.front.partitionResource(keys[i].topic.name, keys[i].index)
+			audit.NoteChange(ctx, audit.Change{Resource: resource, Old: strconv.FormatInt(old, 10)})
 			start, err = p.deleteRecords(ctx, offsets[i])
 		}
 		if err != nil {

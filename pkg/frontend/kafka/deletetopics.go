@@ -33,7 +33,7 @@ func handleDeleteTopics(ctx context.Context, c *client, req *kmsg.DeleteTopicsRe
 			return err
 		}
 		resp.Topics[i].Topic, resp.Topics[i].TopicID = cmp.Or(resp.Topics[i].Topic, new(c.front.kafkaName(t.Name))), t.ID()
-		return c.audit("DeleteTopics", t.Name, c.front.own.Topics(c.front.core).Delete(ctx, t.Name))
+		return c.front.own.Topics(c.front.core).Delete(ctx, t.Name)
 	})
 	for i, err := range errs {
 		resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = adminResult(err)

@@ -13,6 +13,7 @@
 //	fetcher     readers of partitions, the fetch session    readers.go, fetch*.go, nearby*.go
 //	login       certificates and SASL                       login.go, sasl.go
 //	quotaMeter  the client's quotas                         quotas.go
+//	auditor     the records of changes and refusals         audit*.go
 //	client      who asks, and what it may see               client.go, permissions.go, topics.go, groups.go
 //
 // The requests of groups only translate names and check permissions (groups.go). Package coordinator runs and stores the groups,

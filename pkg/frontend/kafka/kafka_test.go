@@ -61,11 +61,11 @@ func startReadingFor(t testing.TB, maxFetchReading time.Duration, change ...func
 var roles = []string{"nobody", "stranger", "consumer", "producer", "admin", "root"}
 
 // startGuarded opens a broker on which the roles root, admin, producer and consumer may do that in public/default.
-func startGuarded(t testing.TB) *rig {
+func startGuarded(t testing.TB, change ...func(*brokertest.Options)) *rig {
 	a, err := auth.New(auth.Options{Providers: []auth.Provider{authtest.RoleAsToken{}}, AnonymousRole: "nobody"})
-	r := start(t, func(o *brokertest.Options) {
+	r := start(t, append(change, func(o *brokertest.Options) {
 		o.Authenticator, o.Authorization = a, authz.Rules{Enabled: true, Superusers: []string{"root"}}
-	})
+	})...)
 	if err := cmp.Or(err, r.Services().Tenants.UpdateTenant(t.Context(), "public", []byte(`{"adminRoles":["admin"]}`))); err != nil {
 		t.Fatal(err)
 	}

@@ -84,7 +84,7 @@ func keyTable() []apiKey {
 		kmsg.SyncGroup:              serve(0, 5, handleSyncGroup),
 		kmsg.Heartbeat:              serve(0, 4, handleHeartbeat),
 		kmsg.LeaveGroup:             serve(0, 5, handleLeaveGroup),
-		kmsg.OffsetCommit:           serve(1, 10, handleOffsetCommit),
+		kmsg.OffsetCommit:           serveOffsetCommit(1, 10),
 		kmsg.OffsetFetch:            serve(1, 10, handleOffsetFetch),
 		kmsg.OffsetDelete:           serve(0, 0, handleOffsetDelete),
 		kmsg.DescribeGroups:         serve(0, 6, handleDescribeGroups),

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/kafkalog/topicconfig"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
@@ -156,8 +157,10 @@ func describeOrCreate(ctx context.Context, c *client, name string, create bool) 
 		return t, err
 	}
 	policies := topicconfig.New(nil, c.front.core.Options.MaxMessageSize).Own
-	if err := records.CreatePartitionsWith(ctx, t.Name, partitions, policies); err != nil &&
-		!errors.Is(err, catalog.ErrTopicExists) {
+	switch err := records.CreatePartitionsWith(ctx, t.Name, partitions, policies); {
+	case err == nil:
+		audit.NoteChange(ctx, audit.Change{Resource: c.front.topicResource(name), New: asJSON(map[string]int{"partitions": partitions})})
+	case !errors.Is(err, catalog.ErrTopicExists):
 		return t, err
 	}
 	return records.Describe(ctx, t.Name)

@@ -142,11 +142,11 @@ func changeFactor(ctx context.Context, c *client, t *kmsg.AlterPartitionAssignme
 	case !mayChange:
 		return fmt.Errorf("%w, and the request forbids to change it", errBadReplication)
 	}
-	return c.audit("AlterPartitionReassignments", info.Name, policies.EditTopicPolicies(ctx, info.Name, func(p *policy.Policies) {
+	return policies.EditTopicPolicies(ctx, info.Name, func(p *policy.Policies) {
 		k := *cmp.Or(p.Kafka, &policy.KafkaTopic{})
 		k.ReplicationFactor = int16(factor)
 		p.Kafka = &k
-	}))
+	})
 }
 
 // ListPartitionReassignments has nothing to list, since a reassignment copies no messages.

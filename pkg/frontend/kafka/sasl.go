@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/ingress"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/scram"
 )
@@ -51,6 +52,7 @@ func (l *login) endLogin(id auth.Identity, err error) error {
 	if err != nil {
 		l.client.Warn(ingress.KindAuthentication, "Kafka connection closed: authentication failed",
 			"client", l.client.clientID, "error", err)
+		l.client.auditRefusal(audit.Login, "cluster", err)
 	}
 	return err
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/kafkalog/kafkabatch"
@@ -126,6 +128,9 @@ func (pr *producer) addSender(s *sender) {
 
 func (pr *producer) refused(key partitionKey, err error) {
 	pr.failed[key] = err
+	if f := pr.client.front; isDenial(err) {
+		pr.client.auditRefusal(kmsg.Produce.Name(), f.topicResource(f.describeForLog(key.topic)), err)
+	}
 	if !retriable(codeOf(err)) || errors.Is(err, topic.ErrImporting) {
 		pr.client.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", pr.client.clientID, "topic",
 			pr.client.front.describeForLog(key.topic), "reason", err)

@@ -8,6 +8,7 @@ import (
 
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/messaging/protocol"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/rpc/pulsarpb"
@@ -61,6 +62,7 @@ func checkCredentials[T any](c *conn, check func(context.Context) (T, error), ac
 }
 
 func (c *conn) refuseCredentials(err error) {
+	c.audit(audit.Login, "cluster", "", err)
 	if _, proxied := errors.AsType[*auth.ProxiedError](err); proxied {
 		c.refuseThroughProxy(err)
 		return

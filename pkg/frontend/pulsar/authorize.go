@@ -23,7 +23,10 @@ func (c *conn) authorize(cmd *command, base *pulsarpb.BaseCommand) error {
 	case s.catalog.Authorizer.AuthorizeByWatch(id, r) == nil:
 		return cmd.handle(c, base)
 	}
-	c.HoldRequests(func() { err = s.catalog.Authorizer.Authorize(s.life.Context, id, r) }, func() { c.authorized(cmd, base, err) })
+	c.HoldRequests(func() { err = s.catalog.Authorizer.Authorize(s.life.Context, id, r) }, func() {
+		c.auditDenial(base.GetType(), r, err)
+		c.authorized(cmd, base, err)
+	})
 	return nil
 }
 
@@ -123,6 +126,7 @@ func (c *conn) closeRevoked() {
 		err := s.catalog.Authorizer.AuthorizeByWatch(c.identity, r)
 		if err != nil {
 			c.warn(ingress.KindDenied, "permission revoked while in use", "reason", err)
+			c.audit("keep using", r.Resource(), "", err)
 		}
 		return err != nil
 	}

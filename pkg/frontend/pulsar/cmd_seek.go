@@ -35,9 +35,10 @@ func handleSeek(c *conn, cmd *pulsarpb.BaseCommand) error {
 	t := k.topic
 	t.Executor().PostFunc(func() {
 		if id := req.MessageId; id != nil {
-			t.Seek(serving.PositionOf(id.GetLedgerId(), id.GetEntryId()), c.seekDone(request))
+			to := serving.PositionOf(id.GetLedgerId(), id.GetEntryId())
+			t.Seek(to, c.seekDone(request, k, to.String()))
 		} else {
-			t.SeekTime(req.GetMessagePublishTime(), c.seekDone(request))
+			t.SeekTime(req.GetMessagePublishTime(), c.seekDone(request, k, fmt.Sprint("publish time ", req.GetMessagePublishTime())))
 		}
 	})
 	return nil
@@ -53,9 +54,10 @@ func isSplitID(id *pulsarpb.MessageIdData) bool {
 }
 
 // seekDone answers a SEEK, after the consumers have been told that they are closed.
-func (c *conn) seekDone(request uint64) func(error) {
+func (c *conn) seekDone(request uint64, k *consumer, to string) func(error) {
 	return func(err error) {
 		c.Post(func() {
+			c.auditSubscription(pulsarpb.BaseCommand_SEEK, k, to, err)
 			if err != nil {
 				c.fail(request, err)
 				return

@@ -87,6 +87,9 @@ func (c *conn) askCoordinator(
 		c.Post(func() {
 			c.EndRequest()
 			code, text := c.txnError(err)
+			if errors.Is(err, authz.ErrDenied) {
+				c.audit("TRANSACTION", "", "", err)
+			}
 			if errors.Is(err, authz.ErrDenied) || errors.Is(err, txnstate.ErrOtherRole) || errors.Is(err, txnstate.ErrLimit) {
 				c.warn(ingress.KindDenied, "request of a transaction refused", "reason", err)
 			}

@@ -28,6 +28,7 @@ func handleUnsubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 			err = fmt.Errorf("%q: %w", k.subscription, errOtherConsumers)
 		}
 		c.Post(func() {
+			c.auditSubscription(pulsarpb.BaseCommand_UNSUBSCRIBE, k, "", err)
 			if err != nil {
 				c.fail(request, err)
 				return

@@ -20,6 +20,7 @@ import (
 	"geminga/pkg/broker/scalable"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/txncoordinator"
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/storage/metastore"
 )
 
@@ -44,10 +45,11 @@ type BindAddress struct{ Listener, Address string }
 
 // Frontend speaks Pulsar's binary protocol.
 type Frontend struct {
-	own  Options
-	opts *broker.Options
-	log  *slog.Logger
-	life *metastore.Lifecycle
+	own   Options
+	opts  *broker.Options
+	log   *slog.Logger
+	life  *metastore.Lifecycle
+	audit *audit.Trail
 
 	catalog   *catalog.Catalog
 	listeners *ownership.Listeners
@@ -78,7 +80,7 @@ func New(o Options) *Frontend {
 
 // Attach opens the ports, and gives the broker the addresses at which it is known.
 func (s *Frontend) Attach(ctx context.Context, core *broker.Core) (err error) {
-	s.opts, s.log, s.life = core.Options, core.Options.Logger, core.Lifecycle
+	s.opts, s.log, s.life, s.audit = core.Options, core.Options.Logger, core.Lifecycle, core.Audit
 	s.catalog, s.listeners, s.lookups, s.topics, s.ingress = core.Catalog, core.Owners.Listeners, core.Owners.Lookups,
 		core.Topics, core.Ingress
 	s.metadata, s.transactions, s.peerClients, s.scalable = core.Metadata, core.Transactions, core.PeerClients, core.Scalable

@@ -99,7 +99,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (*answer, error)
 		w.Header().Set("Allow", http.MethodPost)
 		return nil, fmt.Errorf("%w: messages are sent by POST, and read by a WebSocket", gateway.ErrMethod)
 	}
-	if err := h.gateway.Authorizer.Authorize(ctx, id, authz.OnTopic(authz.Produce, topic, "").Creating()); err != nil {
+	if err := h.gateway.Authorize(ctx, id, authz.OnTopic(authz.Produce, topic, "").Creating()); err != nil {
 		return nil, err
 	}
 	req, err := readRequest(http.MaxBytesReader(w, r.Body, maxBody))

@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/security/acl"
 	"geminga/pkg/security/auth"
@@ -133,4 +135,30 @@ func (c *call) find(in func(*subjects.State) (any, error)) (any, error) {
 		return in(fresh)
 	}
 	return nil, failed
+}
+
+// audit writes the record of a request that may have changed something, or was refused for lack of credentials or a permission.
+func (c *call) audit(status int, answer any, err error) {
+	r, outcome := c.request, audit.OutcomeOfStatus(status)
+	if status == http.StatusUnauthorized {
+		c.Audit.Write(audit.RefusedLogin("registry", r, err))
+		return
+	}
+	if !c.changes && outcome != audit.Denied {
+		return
+	}
+	record := audit.Record{
+		Source: audit.Source{Protocol: "registry", Role: c.identity.Role, Remote: r.RemoteAddr, Client: r.UserAgent()},
+		Action: r.Method + " " + r.URL.EscapedPath(), Resource: authz.Request{Subject: c.subject}.Resource(), Outcome: outcome,
+		More: []slog.Attr{
+			slog.String("method", r.Method), slog.String("path", r.URL.EscapedPath()), slog.Int("status", status),
+			slog.String("query", fmt.Sprintf("%.200s", r.URL.RawQuery)),
+		},
+	}
+	if err != nil {
+		record.Reason = err.Error()
+	} else if result, err := json.Marshal(answer); err == nil { // the answer to a change says what is in force now
+		record.New = string(result)
+	}
+	c.Audit.Write(record)
 }

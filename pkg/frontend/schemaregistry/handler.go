@@ -12,6 +12,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"geminga/pkg/observe/audit"
 	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/security/auth"
@@ -33,6 +34,7 @@ type Options struct {
 	Authorizer    Authorizer
 	Origins       *origin.Guard
 	Logger        *slog.Logger
+	Audit         *audit.Trail // may be nil
 	MeterProvider metric.MeterProvider
 
 	// ClusterID returns the id by which Kafka clients know the cluster.
@@ -79,10 +81,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Www-Authenticate", "Bearer")
 		}
 	}
-	if c.changes && c.identity.Role != "" {
-		h.opts.Logger.Info("Audit", "role", c.identity.Role, "remote", r.RemoteAddr, "method", r.Method, "path", r.URL.EscapedPath(),
-			"status", status, "query", fmt.Sprintf("%.200s", r.URL.RawQuery))
-	}
+	c.audit(status, answer, err)
 	h.metrics.answered(ctx, status)
 	w.Header().Set("Content-Type", "application/vnd.schemaregistry.v1+json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")

@@ -169,7 +169,7 @@ func (k *socket) checkTimes(now time.Time) {
 
 func (k *socket) authorize(ctx context.Context, needs ...authz.Request) error {
 	for _, need := range needs {
-		if err := k.server.gateway.Authorizer.Authorize(ctx, k.identity, need.Creating()); err != nil {
+		if err := k.server.gateway.Authorize(ctx, k.identity, need.Creating()); err != nil {
 			return err
 		}
 	}

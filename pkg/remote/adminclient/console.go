@@ -196,8 +196,9 @@ type Overview struct {
 	Bookies        []Bookie `json:"bookies,omitempty"`
 	Groups         []Group  `json:"groups,omitempty"`
 
-	AbsentBrokers []AbsentBroker `json:"absentBrokers,omitempty"`
-	Backups       *BackupAge     `json:"backups,omitempty"` // nil: there is no object store
+	AbsentBrokers    []AbsentBroker `json:"absentBrokers,omitempty"`
+	SettingConflicts []string       `json:"settingConflicts,omitempty"`
+	Backups          *BackupAge     `json:"backups,omitempty"` // nil: there is no object store
 }
 
 // BackupAge is of an Overview.

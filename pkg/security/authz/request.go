@@ -55,3 +55,26 @@ func (r Request) Creating() Request {
 	r.Creates = r.Topic != nil && !r.Topic.IsOfCoordinators()
 	return r
 }
+
+// Resource names what a request is about, for the audit trail.
+func (r Request) Resource() string {
+	resource := "cluster"
+	switch {
+	case r.Subject != "":
+		return "subject:" + r.Subject
+	case r.Topic != nil:
+		resource = "topic:" + r.Topic.String()
+	case r.Need == UseTransactionalID || r.Need == DescribeTransactionalID:
+		resource = "transactional-id:" + r.Name
+	case r.Name != "":
+		resource = "group:" + r.Name
+	case r.Namespace.Namespace != "":
+		resource = "namespace:" + r.Namespace.String()
+	case r.Namespace.Tenant != "":
+		resource = "tenant:" + r.Namespace.Tenant
+	}
+	if r.Subscription != "" {
+		resource += " subscription:" + r.Subscription
+	}
+	return resource
+}

@@ -30,6 +30,9 @@ type Entity struct {
 	ClientID string `json:"clientId,omitempty"`
 }
 
+// Resource names the entity for the audit trail.
+func (e Entity) Resource() string { return "quota:user=" + e.User + ",client-id=" + e.ClientID }
+
 // Quota has the rates of an entity.
 type Quota struct {
 	Entity

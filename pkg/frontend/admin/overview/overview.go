@@ -23,6 +23,7 @@ const partTimeout = time.Second
 type Sources struct {
 	Version   func() string
 	Rack      string
+	Settings  func() (map[string]string, error) // in force
 	Counters  func() stats.Counters
 	Readiness func(context.Context) health.Readiness
 	Storage   func() Storage            // nil: bookies are not shown
@@ -59,7 +60,8 @@ type Cluster struct {
 	Groups         []Group  `json:"groups,omitzero"`
 	Backups        *Backups `json:"backups,omitempty"`
 
-	AbsentBrokers []roster.Broker `json:"absentBrokers,omitempty"`
+	AbsentBrokers    []roster.Broker `json:"absentBrokers,omitempty"`
+	SettingConflicts []string        `json:"settingConflicts,omitempty"`
 }
 
 // Backups says how old the newest backup is, and what is wrong with the object stores.
@@ -108,6 +110,7 @@ func (o *Overview) Describe(ctx context.Context, v inventory.Viewer, fresh bool)
 	}
 	if c.Brokers != nil {
 		c.sumBrokers()
+		c.SettingConflicts = settingConflicts(c.Brokers)
 		if c.Backups != nil {
 			c.Warnings = append(c.Warnings, c.Backups.Warnings...)
 		}

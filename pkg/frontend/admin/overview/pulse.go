@@ -24,6 +24,8 @@ type Pulse struct {
 	Connections int64   `json:"connections"`
 	inventory.Rates
 	PublishLatency Latency `json:"publishLatency"`
+	// Settings are those that the brokers must agree on. An overview has only the conflicts.
+	Settings map[string]string `json:"settings,omitempty"`
 }
 
 // Latency is the time from reading a send to its receipt. It is 0 without sends.
@@ -65,6 +67,9 @@ func (o *Overview) PulseHere(ctx context.Context) Pulse {
 	defer cancel()
 	before := o.meter.base(o.from.Counters())
 	p := Pulse{Version: o.from.Version(), Rack: o.from.Rack, Readiness: o.from.Readiness(ctx)}
+	if settings, err := o.from.Settings(); err == nil {
+		p.Settings = sharedSettings(settings)
+	}
 	<-time.After(firstWindow - time.Since(before.At))
 	now := o.from.Counters()
 	seconds := now.At.Sub(before.At).Seconds()

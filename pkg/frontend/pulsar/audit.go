@@ -1,0 +1,40 @@
+package pulsar
+
+import (
+	"errors"
+
+	"geminga/pkg/observe/audit"
+	"geminga/pkg/security/authz"
+	"geminga/rpc/pulsarpb"
+)
+
+// audit writes a record of a command that has ended with err. value is what it was to set.
+func (c *conn) audit(action, resource, value string, err error) {
+	r := audit.Record{
+		Source: audit.Source{
+			Protocol: "pulsar", Role: c.identity.Role, OriginalRole: c.identity.Original, Remote: c.Remote, Client: c.clientVersion,
+		},
+		Action: action, Resource: resource, New: value, Outcome: audit.OutcomeOf(err, authz.ErrDenied),
+	}
+	if err != nil {
+		r.Reason = err.Error()
+	}
+	if action == audit.Login {
+		r.Outcome = audit.Denied
+	}
+	c.server.audit.Write(r)
+}
+
+// auditDenial writes a record if a command has failed for lack of a permission.
+func (c *conn) auditDenial(command pulsarpb.BaseCommand_Type, r authz.Request, err error) {
+	if errors.Is(err, authz.ErrDenied) {
+		c.audit(command.String(), r.Resource(), "", err)
+	}
+}
+
+// auditSubscription writes a record of a change to a consumer's subscription. That of a reader is stored nowhere, and gets none.
+func (c *conn) auditSubscription(command pulsarpb.BaseCommand_Type, k *consumer, value string, err error) {
+	if k.durable {
+		c.audit(command.String(), authz.OnTopic("", k.topicName, k.subscription).Resource(), value, err)
+	}
+}
