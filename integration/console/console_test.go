@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/apache/pulsar-client-go/pulsar"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/apipb"
@@ -176,4 +177,20 @@ func TestScreenshots(t *testing.T) {
 	fmt.Printf("The console is at http://%s/\n", s.cluster.Brokers[0].HTTP)
 	testkit.Wait(t.Context(), *hold)
 	runScript(t, "screenshots.js", s.cluster.Brokers[0], facts{"directory": *screenshots})
+}
+
+func TestBackupsAndSettings(t *testing.T) {
+	needBrowser(t)
+	t.Parallel()
+	const partitions = 6
+	kafka, ctx := testkit.Must[string](t)(harness.FreeAddr()), testkit.Deadline(t, time.Minute)
+	broker, _ := testkit.StartStandalone(t, "objectStores=vault=file://"+t.TempDir(), "kafkaListeners=PLAINTEXT://"+kafka)
+	producer := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(kafka), kgo.ClientID(markup),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConnIdleTimeout(10*time.Minute)))
+	defer producer.Close()
+	testkit.Must[kadm.CreateTopicResponse](t)(kadm.NewClient(producer).CreateTopic(ctx, partitions, 1, nil, "ledger"))
+	for i := range int32(partitions) {
+		testkit.AllSucceed(t, producer.ProduceSync(ctx, &kgo.Record{Topic: "ledger", Partition: i}).FirstErr())
+	}
+	t.Log(runScript(t, "operating.test.js", broker, facts{"clientId": markup}))
 }

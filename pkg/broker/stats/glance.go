@@ -18,7 +18,7 @@ func (st *Stats) OpenTopics(keep func(naming.TopicName) bool, visit func(*servin
 		return !keep(lt.Name) || st.Topics.Serving(lt.FullName) != lt
 	})
 	answers := make([]atomic.Pointer[topicstats.Topic], len(loaded))
-	o := topicstats.Options{Brief: true, NoPublishers: true, NoConsumers: true}
+	o := topicstats.Options{Brief: true, NoPublishers: true, NoConsumers: true, KafkaProducers: true}
 	select {
 	case <-askTopics(loaded, o, func(i int, stats *topicstats.Topic) { answers[i].Store(stats) }):
 	case <-time.After(collectTimeout):

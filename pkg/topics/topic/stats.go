@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"math"
+	"net"
 	"slices"
 	"time"
 
@@ -45,6 +46,9 @@ func (sc *StatsCollector) Collect(o topicstats.Options, done func(*topicstats.To
 				st.Publishers = append(st.Publishers, p.stats(now))
 			}
 		}
+	}
+	if o.KafkaProducers {
+		st.KafkaProducers = sc.producers.kafkaClients()
 	}
 	waiting := 1
 	finish := func() {
@@ -141,6 +145,17 @@ func (sc *StatsCollector) LoadLastPublishTime(done func()) {
 		sc.readingLast = false
 		done()
 	})
+}
+
+// kafkaClients names Kafka's producers in the same way on all brokers, to each of which a client has another connection.
+func (s *producerSet) kafkaClients() (names []string) {
+	for _, p := range s.byName {
+		if p.kafka {
+			host, _, _ := net.SplitHostPort(p.Address)
+			names = append(names, host+" "+p.Metadata["client.id"])
+		}
+	}
+	return names
 }
 
 func (p *Producer) stats(now time.Time) topicstats.Publisher {

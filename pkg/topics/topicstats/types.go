@@ -56,6 +56,7 @@ type Topic struct {
 	PublishLatency  series.Buckets          `json:"-"`
 	MsgDelayed      int                     `json:"-"`
 	ProducerCount   int                     `json:"-"`
+	KafkaProducers  []string                `json:"-"` // the host and the client.id of each, if Options asks for them
 	ConsumerCount   int                     `json:"-"`
 	MsgBacklog      int64                   `json:"-"`
 	EndOffset       int64                   `json:"-"` // without the gaps of restores; -1: it has no offsets
@@ -246,6 +247,7 @@ type CompactionWork struct {
 // Options choose the parts of Stats.
 type Options struct {
 	NoPublishers, NoConsumers bool
+	KafkaProducers            bool
 	NoBacklogSize             bool // of subscriptions: -1
 	EarliestTime              bool // of backlogs; waits for the storage, however long it takes
 	// Brief leaves out the costly parts that no metric needs: texts, properties, key hashes, sizes of ranges.

@@ -60,7 +60,7 @@ func (c *commitWatch) openPart(name string, st *topicstats.Topic, now time.Time)
 		BacklogBytes: st.BacklogSize, StorageBytes: st.StorageSize, Producers: st.ProducerCount, Consumers: st.ConsumerCount,
 		OffloadedBytes: st.OffloadedStorageSize, StoreOnlyBytes: st.StoreOnlySize,
 	}}
-	p.Replicators = replicatorsOf(st.Replication)
+	p.Replicators, p.KafkaProducers = replicatorsOf(st.Replication), st.KafkaProducers
 	for id, of := range st.Subscriptions {
 		s := Subscription{
 			Name: id, Type: of.Type, Durable: of.IsDurable, Backlog: of.MsgBacklog, BacklogBytes: max(0, of.BacklogSize),

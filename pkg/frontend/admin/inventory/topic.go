@@ -54,11 +54,14 @@ type Part struct {
 	Figures       Figures        `json:"figures"`
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
 	Replicators   []Replicator   `json:"replicators,omitempty"`
+	// KafkaProducers names those of Figures.Producers that are Kafka's. Several may have the same name.
+	KafkaProducers []string `json:"kafkaProducers,omitempty"`
 
 	broker string // "": it is closed
 }
 
-// Topic is a row of the table. A partitioned topic is the sum of its partitions, so a client of all of them counts once for each.
+// Topic is a row of the table. A partitioned topic is the sum of its partitions, so a Pulsar client of all of them counts once for
+// each, as it does in Pulsar's stats. A Kafka producer counts once.
 type Topic struct {
 	Name       string   `json:"name"`
 	Partitions int      `json:"partitions"`
@@ -178,8 +181,29 @@ func topicOf(name naming.TopicName, partitions int, parts ...*Part) *Topic {
 			s.Group = new(groupID(s.Name, byName))
 		}
 	}
+	t.Producers -= repeatedKafkaProducers(parts)
 	slices.Sort(t.Brokers)
 	slices.SortFunc(t.subscriptions, func(a, b *Subscription) int { return cmp.Compare(a.Name, b.Name) })
 	t.Subscriptions = len(t.subscriptions)
 	return t
+}
+
+// repeatedKafkaProducers returns by how much the sum over the parts overstates Kafka's producers. Of those that share a name, there
+// are as many as the part with the most of them has.
+func repeatedKafkaProducers(parts []*Part) (repeated int) {
+	most, here := map[string]int{}, map[string]int{}
+	for _, p := range parts {
+		if p == nil {
+			continue
+		}
+		clear(here)
+		for _, name := range p.KafkaProducers {
+			here[name]++
+			if here[name] <= most[name] {
+				repeated++
+			}
+			most[name] = max(most[name], here[name])
+		}
+	}
+	return repeated
 }

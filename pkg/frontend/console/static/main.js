@@ -3,6 +3,7 @@ import { loadSession, session } from './api/session.js';
 import { h } from './lib/dom.js';
 import { here, links } from './lib/links.js';
 import { accessPage } from './pages/access/access.js';
+import { backupsPage } from './pages/backups.js';
 import { bookiesPage } from './pages/bookies.js';
 import { brokersPage } from './pages/brokers.js';
 import { groupPage } from './pages/groups/group.js';
@@ -13,6 +14,7 @@ import { namespacePage } from './pages/namespace.js';
 import { overviewPage } from './pages/overview.js';
 import { replicationPage } from './pages/replication.js';
 import { schemasPage } from './pages/schemas.js';
+import { settingsPage } from './pages/settings.js';
 import { subjectPage } from './pages/subject.js';
 import { subscriptionsPage } from './pages/subscriptions.js';
 import { tenantsPage } from './pages/tenants.js';
@@ -43,6 +45,8 @@ const routes = [
   ['access', [0, 1], accessPage, links.access()],
   ['brokers', [0], brokersPage, links.brokers],
   ['bookies', [0], bookiesPage, links.bookies],
+  ['backups', [0], backupsPage, links.backups],
+  ['settings', [0], settingsPage, links.settings],
 ];
 
 /** The old page stays this long while the new one loads, so that nothing flickers. */

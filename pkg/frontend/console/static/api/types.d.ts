@@ -194,6 +194,7 @@ export interface Overview {
   publishLatency?: Latency;
   brokers?: Broker[];
   absentBrokers?: AbsentBroker[];
+  settingConflicts?: string[];
   bookies?: Bookie[];
   groups?: RaftGroup[];
   backups?: { last: number; bytes: number; intervalSeconds: number; problems?: string[] };
@@ -295,6 +296,7 @@ export interface Client {
 
 export interface Producer extends Client {
   producerName: string;
+  metadata?: Record<string, string>;
   accessMode: string;
   msgRateIn: number;
   msgThroughputIn: number;

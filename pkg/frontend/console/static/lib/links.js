@@ -13,6 +13,8 @@ export const links = {
   overview: '#/',
   brokers: '#/brokers',
   bookies: '#/bookies',
+  backups: '#/backups',
+  settings: '#/settings',
   transactions: '#/transactions',
   groups: '#/groups',
   replication: '#/replication',

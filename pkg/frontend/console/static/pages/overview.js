@@ -35,7 +35,7 @@ const missing = (absent = []) => absent.filter(({ state }) => state === 'missing
  * @param {Overview} overview
  * @returns {['bad' | 'warn', string][]}
  */
-function troubles({ warnings, absentBrokers, backups, brokers = [], bookies = [], groups = [] }) {
+function troubles({ warnings, absentBrokers, backups, settingConflicts = [], brokers = [], bookies = [], groups = [] }) {
   /** @param {(broker: typeof brokers[number]) => string[]} said */
   function merged(said) {
     return [...new Set(brokers.flatMap(said))].map((text) => {
@@ -49,6 +49,7 @@ function troubles({ warnings, absentBrokers, backups, brokers = [], bookies = []
     ...merged(({ reasons = [] }) => reasons.map(({ reason }) => `Not ready: ${reason}`)),
     ...(leaderless ? [`${plural(leaderless, 'group of bookies has', 'groups of bookies have')} no leader`] : []),
     ...(backups?.problems ?? []),
+    ...settingConflicts,
   ];
   const doubtful = [
     ...warnings,
@@ -70,7 +71,7 @@ function summary({ totals, brokers, absentBrokers, bookies, backups }) {
     ['Subscriptions', link(links.subscriptions(), totals.subscriptions), [groups, stuck]],
     ['Producers', count(totals.producers), `${rate(totals.msgRateIn)} in`],
     ['Consumers', count(totals.consumers), `${rate(totals.msgRateOut)} out`],
-    !!backups && ['Last backup', backups.last ? ago(backups.last) : 'none', backups.intervalSeconds ? `every ${duration(backups.intervalSeconds)}` : 'not scheduled'],
+    !!backups && ['Last backup', h('a', { href: links.backups }, backups.last ? ago(backups.last) : 'none'), backups.intervalSeconds ? `every ${duration(backups.intervalSeconds)}` : 'not scheduled'],
   ]);
 }
 

@@ -21,6 +21,8 @@ export function destinations() {
     { label: 'Bookies', href: links.bookies, icon: 'bookies', key: 'd', group: 'Cluster' },
     { label: 'Transactions', href: links.transactions, icon: 'transactions', key: 'x', group: 'Cluster' },
     { label: 'Access', href: links.access(), icon: 'lock', key: 'a', group: 'Cluster' },
+    { label: 'Backups', href: links.backups, icon: 'backups', key: 'u', group: 'Cluster' },
+    { label: 'Settings', href: links.settings, icon: 'settings', key: 'e', group: 'Cluster' },
   ];
   return all.filter(({ group }) => session.superuser || group !== 'Cluster');
 }
