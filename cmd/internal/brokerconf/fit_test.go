@@ -37,7 +37,7 @@ func TestCachesAndBuffersFitTheMemory(t *testing.T) {
 	} {
 		conf := fittedInto(t, c.heap, c.standalone, strings.Fields(c.set)...)
 		// A change at run time parses all settings again.
-		o, _, err := startupSettings{conf.loaded}.With(map[string]string{"dispatcherMaxReadBatchSize": "7"})
+		o, _, err := ownSettings{conf.loaded}.With(map[string]string{"dispatcherMaxReadBatchSize": "7"})
 		o.EnsureDefaults()
 		a := o.Admission
 		if got := [4]int64{a.MaxDirectMemory >> 20, a.MaxPublishBuffer >> 20, a.MaxOutbound >> 20, o.Cache.Bytes >> 20}; got != c.want {

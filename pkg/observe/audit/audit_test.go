@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"geminga/pkg/testkit/bubble"
 )
 
 type line struct {
@@ -28,7 +30,7 @@ func linesOf(t *testing.T, log *bytes.Buffer) (all []line) {
 }
 
 func TestAFloodOfRefusalsIsSummedUpAndHidesNothingElse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		trail := New(slog.New(slog.NewJSONHandler(&log, &slog.HandlerOptions{Level: slog.LevelError})))
 		write := func(role string, port, topic int, outcome Outcome) {

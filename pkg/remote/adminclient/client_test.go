@@ -101,7 +101,7 @@ func TestRedirectsThatAreNotFollowed(t *testing.T) {
 func TestOnlyWhatCannotActTwiceIsRepeated(t *testing.T) {
 	var busy atomic.Int32
 	b := serve(t, false, func(w http.ResponseWriter, r *http.Request) {
-		if busy.Add(-1) >= 0 {
+		if r.Method != http.MethodHead && busy.Add(-1) >= 0 {
 			answer(503, `{"reason":"moving"}`)(w, r)
 		}
 	})
@@ -109,7 +109,7 @@ func TestOnlyWhatCannotActTwiceIsRepeated(t *testing.T) {
 	gone.Close()
 	c := clientOf(t, gone, b)
 	busy.Store(1)
-	if err := c.Skip(t.Context(), topic, "s", 1); StatusOf(err) != 503 || err.Error() != "moving" || b.requests.Load() != 1 {
+	if err := c.Skip(t.Context(), topic, "s", 1); StatusOf(err) != 503 || err.Error() != "moving" || b.requests.Load() != 2 { // with the probe
 		t.Errorf("a skip: %v, after %d requests", err, b.requests.Load())
 	}
 	busy.Store(1)
