@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -114,6 +115,9 @@ func handleIncrementalAlterConfigs(ctx context.Context, c *client, req *kmsg.Inc
 		return configResource{r.ResourceType, r.ResourceName}
 	}
 	errs := administer(ctx, req.Resources, resourceOf, func(ctx context.Context, i int) error {
+		if clearsThrottles(req.Resources[i]) {
+			return c.onCluster(ctx, authz.AlterClusterConfigs)
+		}
 		return alterConfigs(ctx, c, resourceOf(req.Resources[i]), req.ValidateOnly, func(configs editable) error {
 			seen := map[string]bool{}
 			for _, config := range req.Resources[i].Configs {
@@ -135,4 +139,15 @@ func handleIncrementalAlterConfigs(ctx context.Context, c *client, req *kmsg.Inc
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp
+}
+
+// clearsThrottles recognizes the last step of kafka-reassign-partitions.sh --verify. A broker has no such throttles to remove.
+func clearsThrottles(r kmsg.IncrementalAlterConfigsRequestResource) bool {
+	throttles := []string{
+		"leader.replication.throttled.rate", "follower.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second",
+	}
+	return r.ResourceType == kmsg.ConfigResourceTypeBroker &&
+		!slices.ContainsFunc(r.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+			return c.Op != kmsg.IncrementalAlterConfigOpDelete || !slices.Contains(throttles, c.Name)
+		})
 }

@@ -148,3 +148,20 @@ func TestWhatToolsSeeAsEachRole(t *testing.T) {
 		})
 	}
 }
+
+func TestThrottlesOfAReassignmentCanBeClearedAndNotSet(t *testing.T) {
+	c := start(t).dialWith("t")
+	alter := func(kind kmsg.ConfigResourceType, name, config string, op kmsg.IncrementalAlterConfigOp) int16 {
+		return kafkatest.Call[*kmsg.IncrementalAlterConfigsResponse](c, &kmsg.IncrementalAlterConfigsRequest{
+			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kind, ResourceName: name,
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config, Op: op, Value: new("1")}},
+			}},
+		}).Resources[0].ErrorCode
+	}
+	const set, remove = kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete
+	expect(t, "clear a broker's", alter(kmsg.ConfigResourceTypeBroker, "1", "leader.replication.throttled.rate", remove), 0)
+	expect(t, "clear a topic's", alter(kmsg.ConfigResourceTypeTopic, "t", "leader.replication.throttled.replicas", remove), 0)
+	expect(t, "set a broker's", alter(kmsg.ConfigResourceTypeBroker, "1", "leader.replication.throttled.rate", set), 42)
+	expect(t, "clear another config", alter(kmsg.ConfigResourceTypeBroker, "1", "log.retention.ms", remove), 42)
+}
