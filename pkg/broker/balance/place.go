@@ -26,6 +26,7 @@ func Weights(reports []Report, o Options) []float64 {
 			weights[i] *= lastResort
 		}
 	}
+	c.evenOutRacks(weights)
 	return weights
 }
 

@@ -290,3 +290,10 @@ func TestLoadMovesWithinARackFirst(t *testing.T) {
 		t.Errorf("the moves are %s", got)
 	}
 }
+
+func TestEachRackGetsItsShareOfNewBundles(t *testing.T) {
+	w := Weights(inRacks(fixed(t, nil, times(30, 100), times(30, 100), times(30, 100)).reports(), "xxyy", ""), usual)
+	if x, y := w[0]+w[1], w[2]+w[3]; math.Abs(x-y) > 1e-9 || w[0] < 2*w[1] {
+		t.Errorf("the weights are %v: want the same for both racks, and most for the idle broker", w)
+	}
+}

@@ -63,3 +63,24 @@ func sameRackFirst(receivers []*broker, from *broker) []*broker {
 	}
 	return slices.SortedStableFunc(slices.Values(receivers), func(a, b *broker) int { return far(a) - far(b) })
 }
+
+// evenOutRacks scales the weights of the brokers with room so that each rack keeps the share of its cores, whatever its load.
+// Otherwise all partitions of a new topic go to the idlest rack, and clients in the other racks find none nearby.
+func (c *cluster) evenOutRacks(weights []float64) {
+	type sums struct{ weight, cores float64 }
+	byRack, all := map[string]sums{}, sums{}
+	for i, b := range c.brokers {
+		if !c.full(b) {
+			byRack[b.Rack] = sums{byRack[b.Rack].weight + weights[i], byRack[b.Rack].cores + b.cores}
+			all = sums{all.weight + weights[i], all.cores + b.cores}
+		}
+	}
+	if len(byRack) < 2 {
+		return
+	}
+	for i, b := range c.brokers {
+		if rack := byRack[b.Rack]; !c.full(b) {
+			weights[i] *= rack.cores / all.cores * all.weight / rack.weight
+		}
+	}
+}

@@ -348,7 +348,7 @@ func TestGoClientIsToldAgainOfAClosingThatItMayHaveMissed(t *testing.T) {
 func TestANamespaceFollowsItsPreferredRack(t *testing.T) {
 	withFleet(t, func(t *testing.T, f *fleet) {
 		in := func(rack string) func(*brokertest.Options) {
-			return func(o *brokertest.Options) { o.Rack, o.Load.CoolDown = rack, time.Second }
+			return func(o *brokertest.Options) { o.Rack, o.Load.CoolDown = rack, 24*time.Hour }
 		}
 		a, b := f.join("a", in("x")), f.join("b", in("y"))
 		ns := brokertest.Parse(t, brokertest.Name(0)).NamespaceName()

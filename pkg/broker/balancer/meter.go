@@ -69,10 +69,10 @@ func (m *loadMeter) sample(l *Balancer, o *LoadOptions) *loadSample {
 	for _, b := range l.owners.All() {
 		ns, _ := ownership.BundleOfKey(b.Key)
 		load := balance.Summarize(topics[b], o.Limits)
-		load.Key, load.Epoch, load.Pinned = b.Key, uint64(b.Epoch), o.pins(ns, b)
-		load.Racks = l.self.PreferredRacks(ns)
+		load.Key, load.Epoch, load.Racks = b.Key, uint64(b.Epoch), l.self.PreferredRacks(ns)
 		preferred := balance.PreferredRacks(load.Racks, others)
 		load.Misplaced = len(preferred) > 0 && !slices.Contains(preferred, l.self.Rack)
+		load.Pinned = o.pins(ns, b, load.Misplaced)
 		load.Topics = max(load.Topics, unopened[b], len(b.Unopened()))
 		if o.MaxBundles > 0 && l.owners.KnownBundles(ns) >= o.MaxBundles {
 			load.Divisible, load.Exceeds = false, ""
@@ -114,7 +114,9 @@ func (m *loadMeter) sampleTopics(loaded []*serving.Loaded, seconds, history floa
 	return byBundle
 }
 
-// pins reports whether the balancer must leave a bundle where it is. A time in the future is that of a clock that is ahead.
-func (o *LoadOptions) pins(ns naming.NamespaceName, b *ownership.Bundle) bool {
-	return b.MovedAt != 0 && time.Since(time.UnixMilli(b.MovedAt)).Abs() < o.CoolDown || slices.Contains(o.Excluded, ns.String())
+// pins reports whether the balancer must leave a bundle where it is. One that is outside its preferred racks has no cool-down.
+// A time in the future is that of a clock that is ahead.
+func (o *LoadOptions) pins(ns naming.NamespaceName, b *ownership.Bundle, misplaced bool) bool {
+	coolsDown := b.MovedAt != 0 && time.Since(time.UnixMilli(b.MovedAt)).Abs() < o.CoolDown
+	return coolsDown && !misplaced || slices.Contains(o.Excluded, ns.String())
 }

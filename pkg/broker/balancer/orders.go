@@ -63,7 +63,7 @@ func (l *Balancer) execute(ctx context.Context, b *ownership.Bundle, order balan
 	if order.To == "" {
 		return l.split(ctx, b, tr)
 	}
-	if ns, _ := ownership.BundleOfKey(b.Key); l.opts.Load().pins(ns, b) {
+	if ns, _ := ownership.BundleOfKey(b.Key); l.opts.Load().pins(ns, b, order.Reason == balance.Rack) {
 		return errPinned
 	}
 	members, _ := l.notLeaving(l.owners.Live())
