@@ -116,6 +116,9 @@ func startSoundCluster(t *testing.T) (*harness.Cluster, user) {
 	for i, b := range c.Bookies {
 		set(b, fmt.Sprint("rack=r", i+1))
 	}
+	for i, b := range c.Brokers {
+		set(b, fmt.Sprint("rack=r", i+1))
+	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(c.Logs(20))
@@ -162,7 +165,7 @@ func TestDoctorOnACluster(t *testing.T) {
 	set(bookie, "rack=r2", "journalSyncData=false", "clusterSecurityPhase=send")
 	want := map[string]string{
 		"racks": "rack r2", "syncs": `\[bookie-3\]`, "security": `superusers.\[` + other.HTTP + `\].*TLS.*\[bookie-3\]`,
-		"certificates": `expires.*\[` + other.HTTP, "addresses": "certificate .*localhost",
+		"certificates": `expires.*\[` + other.HTTP, "addresses": "certificate .*localhost", "health": "agree on anonymousUserRole",
 	}
 	if *testkit.Full && runtime.GOARCH == "amd64" {
 		runAnotherBuildAhead(t, bookie, 30)

@@ -52,8 +52,8 @@ func TestPulsarsFileIsAccepted(t *testing.T) {
 			t.Errorf("no %q in %s", want, log)
 		}
 	}
-	if strings.Count(log, "\n") != 1 {
-		t.Errorf("more than one line: %s", log)
+	if strings.Count(log, "\n") != 2 || !strings.Contains(log, "clusterName is also set in") {
+		t.Errorf("want one more line, about the name that is there twice: %s", log)
 	}
 }
 

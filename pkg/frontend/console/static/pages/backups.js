@@ -111,7 +111,7 @@ export function backupsPage(page) {
       return;
     }
     const newestFirst = [...all.backups ?? []].reverse();
-    render(body, summary(state, all), card('', button('Take a backup', take, { kind: 'small', icon: 'plus' }),
+    render(body, summary(state, all), card('In the store', button('Take a backup', take, { kind: 'small', icon: 'plus' }),
       newestFirst.length === 0 ? empty('backups', 'There is no backup yet') : paged(newestFirst, (rows) => backupTable(rows, all, verify))));
   }
 

@@ -104,5 +104,5 @@ export function settingsPage(page) {
     setQuery({ q: wanted });
     draw();
   });
-  return [head, conflicts, card('', search, body)];
+  return [head, conflicts, card('In force', search, body)];
 }
