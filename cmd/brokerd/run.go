@@ -187,14 +187,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if err := errors.Join(s.openRoster(), s.openGateways()); err != nil {
 		return err
 	}
-	registry, err := s.newSchemaRegistry()
-	if err != nil {
-		return err
-	}
-	if err := s.openWebPorts(registry); err != nil {
-		return err
-	}
-	if err := s.openSchemaRegistry(registry); err != nil {
+	if err := s.openHTTPPorts(); err != nil {
 		return err
 	}
 	s.log.With("cluster", s.conf.Cluster).Info("brokerd listens", s.portsForLog()...)
@@ -203,6 +196,17 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	s.background.Go(func() { s.traffic.Run(ctx) })
 	s.background.Go(func() { daemon.OnHangup(ctx, s.reload) })
 	return nil
+}
+
+func (s *server) openHTTPPorts() error {
+	registry, err := s.newSchemaRegistry()
+	if err != nil {
+		return err
+	}
+	if err := s.openWebPorts(registry); err != nil {
+		return err
+	}
+	return s.openSchemaRegistry(registry)
 }
 
 // checkCluster asks the bookies that answer for their cluster id. None answering is no error: they may come later.

@@ -49,7 +49,11 @@ type place struct{ kind, zone string }
 type sockets struct {
 	byProcess map[string]place // by process id
 	clients   sync.Map         // place by local address
+	sent      map[link]float64 // as last seen, so that a socket still counts after it has closed
 }
+
+// link is a socket whose ends are in different zones.
+type link struct{ hop, from, to string }
 
 func (s *sockets) dialer(at place) kgo.Opt {
 	return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -61,7 +65,7 @@ func (s *sockets) dialer(at place) kgo.Opt {
 	})
 }
 
-// crossed returns the bytes that open sockets have sent to other zones, by hop.
+// crossed returns the bytes that sockets have sent to other zones, by hop. It misses what one sends between a call and its closing.
 func (s *sockets) crossed(t *testing.T) map[string]float64 {
 	out := testkit.Must[[]byte](t)(exec.CommandContext(t.Context(), "ss", "-tinpHO", "state", "established").Output())
 	row := regexp.MustCompile(`(?m)^\d+ +\d+ +(\S+) +(\S+) +users:\(\(".*?",pid=(\d+)(?:.* bytes_sent:(\d+))?`)
@@ -72,19 +76,22 @@ func (s *sockets) crossed(t *testing.T) map[string]float64 {
 			owners[[2]string{r[1], r[2]}] = at.(place)
 		}
 	}
-	bytes := map[string]float64{}
 	for _, r := range rows {
 		from, to := owners[[2]string{r[1], r[2]}], owners[[2]string{r[2], r[1]}]
 		if sent, _ := strconv.ParseFloat(r[4], 64); from.zone != "" && to.zone != "" && from.zone != to.zone {
-			bytes[from.kind+" to "+to.kind] += sent
+			s.sent[link{from.kind + " to " + to.kind, r[1], r[2]}] = sent
 		}
+	}
+	bytes := map[string]float64{}
+	for l, sent := range s.sent {
+		bytes[l.hop] += sent
 	}
 	return bytes
 }
 
 func measureCrossings(t *testing.T, sets ...string) {
 	s, c := clusterInZones(t, sets...)
-	all := &sockets{byProcess: map[string]place{}}
+	all := &sockets{byProcess: map[string]place{}, sent: map[link]float64{}}
 	for kind, daemons := range map[string][]*harness.Proc{"bookie": c.Bookies, "broker": c.Brokers} {
 		for i, p := range daemons {
 			all.byProcess[strconv.Itoa(p.PID())] = place{kind, zoneNames()[i]}
@@ -110,7 +117,10 @@ func measureCrossings(t *testing.T, sets ...string) {
 	}
 	load(crossingWarmUp)
 	before, earlier := all.crossed(t), produced
-	load(*testkit.CrossingsFor)
+	for range max(1, *testkit.CrossingsFor/time.Second) {
+		load(time.Second)
+		all.crossed(t)
+	}
 	reportCrossings(t, before, all.crossed(t), float64(produced-earlier)*crossingRecord)
 }
 

@@ -155,8 +155,7 @@ func (c *Config) checkStores() error {
 		}
 		names[store.Name] = true
 	}
-	switch {
-	case b.Store != "" && !names[b.Store]:
+	if b.Store != "" && !names[b.Store] {
 		return fmt.Errorf("%w: backupStore is %.100q, and there is no store of that name", settings.ErrBadSetting, b.Store)
 	}
 	return c.checkBackupInterval()

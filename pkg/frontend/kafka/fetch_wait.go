@@ -28,17 +28,7 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 			go wakeWhenRead(p.reader.ahead, wake, stop)
 			continue
 		}
-		if p.nearby != nil && len(p.batches) > 0 { // it gets one answer of the owner in each Fetch
-			continue
-		}
-		waiters[i].Wake, waiters[i].Committed = wake, p.committed
-		if p.source().Wait(&waiters[i], p.offset) {
-			continue
-		}
-		wake()
-		if p.nearby == nil && p.reader.log.Tail().Limit(p.committed) <= p.offset {
-			p.err = offsetlog.ErrClosed
-		}
+		p.wakeOnRecords(&waiters[i], wake)
 	}
 	var restingWoken <-chan struct{}
 	if f.session != nil {
@@ -56,4 +46,19 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 		f.partitions[i].source().Cancel(&waiters[i])
 	}
 	return more
+}
+
+// wakeOnRecords has wake called when the partition has more to read, which may be at once.
+func (p *fetchedPartition) wakeOnRecords(w *offsetlog.Waiter, wake func()) {
+	if p.nearby != nil && len(p.batches) > 0 { // it gets one answer of the owner in each Fetch
+		return
+	}
+	w.Wake, w.Committed = wake, p.committed
+	if p.source().Wait(w, p.offset) {
+		return
+	}
+	wake()
+	if p.nearby == nil && p.reader.log.Tail().Limit(p.committed) <= p.offset {
+		p.err = offsetlog.ErrClosed
+	}
 }
