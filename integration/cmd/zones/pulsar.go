@@ -89,7 +89,7 @@ func (l *load) startPulsarProducer() {
 						}
 					})
 				}
-				return p.Flush()
+				return p.FlushWithCtx(context.Background())
 			})
 		})
 	}
