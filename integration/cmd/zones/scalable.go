@@ -42,7 +42,8 @@ func (l *load) segments(ctx context.Context, brokers []*machine, sealedToo bool)
 	var graph struct{ Segments map[int]segment }
 	err = l.admin(2*clientTimeout, brokers[rand.N(len(brokers))]).Do(ctx, "GET", "/admin/v2/"+scalablePath, nil, &graph)
 	for id, s := range graph.Segments {
-		if s.id = id; s.Active || sealedToo {
+		s.id = id
+		if s.Active || sealedToo {
 			all = append(all, s)
 		}
 	}
