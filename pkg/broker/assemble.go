@@ -44,6 +44,7 @@ func (s *Server) assemble() (err error) {
 		return err
 	}
 	s.Catalog = catalog.New(s.catalogOptions(calls.SchemaCall), s.Metadata, s.State, s.Lifecycle)
+	s.Settings.raiseFormat = s.Catalog.Access.RaiseFormat
 	s.Packages = packages.New(o.Packages, packages.Env{
 		Metadata: s.Metadata, Bookies: s.Bookies, WhileExists: s.Catalog.Namespaces.WhileExists,
 		Source: func(l ledgerlist.Ledger) archive.Source { return tiering.SourceOf(s.Bookies, s.Stores, l) },

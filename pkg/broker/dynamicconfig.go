@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"geminga/pkg/broker/access"
+	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/observe/audit"
 	"geminga/pkg/storage/metadata"
@@ -46,7 +47,9 @@ type DynamicConfig struct {
 	reconfigure func(*Options) // puts changed options in force; called under mu
 	// olderBrokers names those that skip a stored default retention. It may be nil.
 	olderBrokers func() []string
-	mu           struct {
+	// raiseFormat keeps such builds from starting once a transaction has stored one.
+	raiseFormat func(context.Context, metadata.Txn) (metadata.Txn, error)
+	mu          struct {
 		sync.Mutex
 		stored map[string]string // by name, as far as the watch has delivered them
 		synced bool              // it has delivered all
@@ -226,7 +229,7 @@ func (dc *DynamicConfig) StoreSetting(ctx context.Context, name, value string) e
 
 // checkBrokersApply refuses a retention that some brokers would ignore. They would delete what the operator has asked to keep.
 func (dc *DynamicConfig) checkBrokersApply(name string) error {
-	if dc.olderBrokers == nil || !strings.HasPrefix(name, "defaultRetention") {
+	if dc.olderBrokers == nil || !catalog.IsDefaultRetention(metadata.SettingKey(name)) {
 		return nil
 	}
 	if older := dc.olderBrokers(); len(older) > 0 {
@@ -238,7 +241,11 @@ func (dc *DynamicConfig) checkBrokersApply(name string) error {
 // commit changes one stored setting, after which the cluster has the given ones.
 func (dc *DynamicConfig) commit(ctx context.Context, change metadata.Operation, name string, stored map[string]string) error {
 	before, _ := dc.RuntimeSettings() // the caller has checked that there are any
-	if _, err := dc.meta.Commit(ctx, metadata.Txn{}.Then(change)); err != nil {
+	txn, err := dc.raiseFormat(ctx, metadata.Txn{}.Then(change))
+	if err != nil {
+		return err
+	}
+	if _, err := dc.meta.Commit(ctx, txn); err != nil {
 		return err
 	}
 	_, after, _ := dc.optionsWith(dc.accepted(stored, nil)) // these values have their secrets masked

@@ -184,7 +184,7 @@ func TestAnOpenTopicFollowsTheDefaultRetention(t *testing.T) {
 
 type retentionSetting struct{}
 
-func (retentionSetting) Dynamic() []string { return []string{"defaultRetentionSizeInMB"} }
+func (retentionSetting) Dynamic() []string { return []string{"defaultRetentionSizeInMB", "logLevel"} }
 
 func (retentionSetting) With(map[string]string) (broker.Options, map[string]string, error) {
 	return broker.Options{}, nil, nil
@@ -195,4 +195,17 @@ func TestNoRetentionIsStoredBesideAnOlderBroker(t *testing.T) {
 		o.Settings, o.WithoutStoredRetention = retentionSetting{}, func() []string { return []string{"old"} }
 	})
 	brokertest.Steps(t, b.Settings.StoreSetting(t.Context(), "defaultRetentionSizeInMB", "-1"), access.ErrOlderBroker)
+}
+
+func TestAStoredRetentionLocksOlderBuildsOut(t *testing.T) {
+	b, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Settings = retentionSetting{} })
+	formatAfter := func(name string) int {
+		brokertest.Steps(t, b.Settings.StoreSetting(t.Context(), name, "1"), nil)
+		cluster, err := b.Metadata.Get(t.Context(), metadata.ClusterKey)
+		brokertest.Steps(t, err, nil)
+		return metadata.FormatOf(cluster)
+	}
+	if other, retention := formatAfter("logLevel"), formatAfter("defaultRetentionSizeInMB"); other != 1 || retention != 3 {
+		t.Errorf("the format is %d after another setting, and %d after a retention; want 1 and 3", other, retention)
+	}
 }

@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"strings"
+
 	"geminga/pkg/broker/catalogrestore"
 	"geminga/pkg/keyspace"
 	"geminga/pkg/storage/metadata"
@@ -11,7 +13,10 @@ func State() keyspace.Feature {
 	return keyspace.Feature{
 		Kinds: []keyspace.Kind{
 			{Name: "addresses of clusters", Key: metadata.ClustersPrefix + "<cluster>", Owner: keyspace.Cluster},
-			{Name: "settings", Key: metadata.SettingsPrefix + "<setting>", Owner: keyspace.Cluster},
+			{
+				Name: "settings", Key: metadata.SettingsPrefix + "<setting>", Owner: keyspace.Cluster,
+				Format: metadata.FormatWithStoreState, NeedsFormat: func(item metadata.Item) bool { return IsDefaultRetention(item.Key) },
+			},
 			{
 				Name: "tenants", Key: metadata.TenantsPrefix + "<tenant>", Owner: keyspace.Tenant,
 				Restore: keyspace.ByFeature, Delete: keyspace.Tombstone,
@@ -35,4 +40,10 @@ func State() keyspace.Feature {
 		},
 		Restore: catalogrestore.Steps,
 	}
+}
+
+// IsDefaultRetention reports whether a key is that of a stored default retention. Older builds skip such a setting, and would delete
+// messages by the retention in their own files.
+func IsDefaultRetention(key string) bool {
+	return strings.HasPrefix(key, metadata.SettingKey("defaultRetention"))
 }
