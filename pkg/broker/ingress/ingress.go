@@ -3,9 +3,7 @@ package ingress
 import (
 	"context"
 	"crypto/x509"
-	"errors"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -53,7 +51,7 @@ type Server struct {
 	maxOutbound  int // bytes that a client may leave unread before its requests wait
 	publishLimit ratelimit.Queue
 	paceable     sendMeter // of clients that can wait for the pace
-	cutOff       atomic.Bool
+	cutOff       cutOffState
 }
 
 // New starts the loops, without any port; close ends them.
@@ -105,12 +103,6 @@ func (s *Server) SetFrameMemoryLimit(bytes int64) {
 
 // SetPublishRate changes the rate of all that is published here.
 func (s *Server) SetPublishRate(r serving.Rate) { s.publishLimit.Set(r, time.Now()) }
-
-var errCutOff = errors.New("the broker is cut off from the bookies")
-
-// SetCutOff marks the broker as cut off from the bookies, or no longer. While it is, it closes all client connections, new ones
-// too: clients would stay for as long as it answers their pings, even after another broker has taken their topics.
-func (s *Server) SetCutOff(cutOff bool) { s.cutOff.Store(cutOff) }
 
 // PauseReading stops reading every connection, for a shutdown; what was decoded goes on.
 func (s *Server) PauseReading() {

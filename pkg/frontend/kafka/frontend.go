@@ -57,7 +57,7 @@ func (f *Frontend) Attach(ctx context.Context, core *broker.Core) error {
 	f.nodes.setUp(core)
 	core.Topics.AllowNumberingIf(f.nodes.allNumber)
 	if f.own.Peers != nil {
-		f.relay = relay.NewClient(core.Lifecycle.Context, f.own.Peers, f.log)
+		f.relay = relay.NewClient(core.Lifecycle.Context, f.own.Peers, f.isLive, f.log)
 	}
 	f.startGroups()
 	f.startShareGroups()

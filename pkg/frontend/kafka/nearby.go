@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/frontend/kafka/relay"
@@ -100,12 +101,17 @@ func (c *fetcher) newNearbyReader(ctx context.Context, key partitionKey, live ma
 		return nil
 	}
 	return &nearbyReader{
-		ctx: ctx, front: c.front, budget: c.nearby.budget, name: name, owner: owner, ownerURL: at.Web().For(core.Options.PeerTLS),
+		ctx: ctx, front: c.front, budget: c.nearby.budget, name: name, owner: owner,
+		ownerAt: relay.Owner{WebURL: at.Web().For(core.Options.PeerTLS), ServiceURL: at.Service().Any()},
 		consumer: relay.Consumer{
 			Topic: key.topic.name, TopicID: key.topic.id, Partition: key.index,
 			ClientID: c.clientID, Software: c.software, Address: c.remote,
 		},
 	}
+}
+
+func (f *Frontend) isLive(o relay.Owner) bool {
+	return slices.ContainsFunc(f.core.Owners.Live(), func(m ownership.Member) bool { return m.Service().Any() == o.ServiceURL })
 }
 
 // isOwnedElsewhere reports whether an error of openReaders leaves a partition to openNearby.

@@ -81,9 +81,12 @@ func (f *fetched) locality(c *fetcher) traffic.Locality {
 	return traffic.Between(c.front.core.Options.Rack, f.request.Rack)
 }
 
-// serveRelay serves the link of another broker, which has authenticated as who.
+// serveRelay serves the link of another broker, which has authenticated as who. Its consumers would wait here for ever while
+// their partitions go on at other owners, so the link ends when this broker closes its own clients.
 func (f *Frontend) serveRelay(w http.ResponseWriter, r *http.Request, who auth.Identity) {
-	err := relay.Serve(f.core.Lifecycle.Context, w, r, func(ctx context.Context, from relay.Consumer) relay.Partition {
+	ctx, stop := f.core.Ingress.UntilCutOff(f.core.Lifecycle.Context)
+	defer stop()
+	err := relay.Serve(ctx, w, r, func(ctx context.Context, from relay.Consumer) relay.Partition {
 		return f.OpenRelayed(ctx, who, from)
 	})
 	f.log.Debug("the link of a broker in another rack has ended", "remote", r.RemoteAddr, "reason", err)

@@ -28,7 +28,7 @@ type nearbyReader struct {
 	budget   *nearbyBudget
 	name     naming.TopicName
 	owner    node
-	ownerURL string
+	ownerAt  relay.Owner
 	consumer relay.Consumer
 
 	ends   fetchsession.Ends // as the owner has last told them
@@ -182,7 +182,7 @@ func (s *nearbyStream) read(req relay.Request, got *nearbyResult) error {
 
 func (s *nearbyStream) ask(req relay.Request, got *nearbyResult) (err error) {
 	if s.handle == nil {
-		s.handle, err = s.front.relay.Open(s.ctx, s.ownerURL, s.consumer)
+		s.handle, err = s.front.relay.Open(s.ctx, s.ownerAt, s.consumer)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -21,14 +22,24 @@ type Client struct {
 	ctx  context.Context
 	http *http.Client
 	log  *slog.Logger
+	live func(Owner) bool
 
-	mu    sync.Mutex
-	byURL map[string]*ownerLink
+	mu      sync.Mutex
+	byOwner map[Owner]*ownerLink
 }
 
-// NewClient returns a client whose links end with ctx. peers has the credentials and the TLS for other brokers.
-func NewClient(ctx context.Context, peers *http.Client, log *slog.Logger) *Client {
-	return &Client{ctx: ctx, http: peers, log: log, byURL: map[string]*ownerLink{}}
+// Owner is the broker at the other end of a link.
+type Owner struct {
+	WebURL     string
+	ServiceURL string // by which the cluster's members are known
+}
+
+var errOwnerLeft = errors.New("the owner no longer counts as a live broker")
+
+// NewClient returns a client whose links end with ctx. peers has the credentials and the TLS for other brokers. live must
+// not block.
+func NewClient(ctx context.Context, peers *http.Client, live func(Owner) bool, log *slog.Logger) *Client {
+	return &Client{ctx: ctx, http: peers, log: log, live: live, byOwner: map[Owner]*ownerLink{}}
 }
 
 // ownerLink is the nearby broker's end of a link.
@@ -52,9 +63,9 @@ type Handle struct {
 	Close context.CancelFunc
 }
 
-// Open returns a handle at the broker with a web URL. It lasts until it is closed, ctx ends, or the link breaks.
-func (c *Client) Open(ctx context.Context, webURL string, who Consumer) (*Handle, error) {
-	o := c.linkTo(webURL)
+// Open returns a handle at an owner. It lasts until it is closed, ctx ends, or the link breaks.
+func (c *Client) Open(ctx context.Context, at Owner, who Consumer) (*Handle, error) {
+	o := c.linkTo(at)
 	if !jobs.Receive(ctx, o.dialled) {
 		return nil, ctx.Err()
 	}
@@ -99,30 +110,42 @@ func (h *Handle) Read(r Request) (Answer, error) {
 	}
 }
 
-func (c *Client) linkTo(webURL string) *ownerLink {
+func (c *Client) linkTo(at Owner) *ownerLink {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	o := c.byURL[webURL]
+	o := c.byOwner[at]
 	if o == nil {
 		o = &ownerLink{dialled: make(chan struct{}), handles: map[uint64]*Handle{}}
-		c.byURL[webURL] = o
-		go c.run(webURL, o)
+		c.byOwner[at] = o
+		go c.run(at, o)
 	}
 	return o
 }
 
-func (c *Client) run(webURL string, o *ownerLink) {
-	o.link, o.err = c.dial(webURL)
+func (c *Client) run(at Owner, o *ownerLink) {
+	o.link, o.err = c.dial(at.WebURL)
 	close(o.dialled)
 	if o.err != nil {
-		c.log.Warn("cannot reach the owner of partitions for the Kafka consumers in this rack", "owner", webURL, "error", o.err)
+		c.log.Warn("cannot reach the owner of partitions for the Kafka consumers in this rack", "owner", at.WebURL, "error", o.err)
 		_ = jobs.Pause(c.ctx, redialAfter) // either way the link is forgotten
-	} else if err := o.link.run(o.receive); c.ctx.Err() == nil {
-		c.log.Info("the link to the owner of partitions has ended", "owner", webURL, "reason", err)
+	} else {
+		go c.endWithOwner(at, o.link)
+		if err := o.link.run(o.receive); c.ctx.Err() == nil {
+			c.log.Info("the link to the owner of partitions has ended", "owner", at.WebURL, "reason", err)
+		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.byURL, webURL)
+	delete(c.byOwner, at)
+}
+
+// endWithOwner ends a link when the other brokers may take the owner's partitions. The owner may not know of that, and answer on.
+func (c *Client) endWithOwner(at Owner, l *link) {
+	for jobs.Pause(l.ctx, pingEvery) == nil {
+		if !c.live(at) {
+			l.end(errOwnerLeft)
+		}
+	}
 }
 
 func (c *Client) dial(webURL string) (*link, error) {

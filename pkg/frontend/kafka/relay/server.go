@@ -17,6 +17,10 @@ type Partition interface {
 // Serve accepts a link from another broker, and serves it until it breaks or ctx ends. open must not block. The context that it
 // gets ends when the Handle is closed.
 func Serve(ctx context.Context, w http.ResponseWriter, r *http.Request, open func(context.Context, Consumer) Partition) error {
+	if err := context.Cause(ctx); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return err
+	}
 	socket, err := websocket.Accept(w, r, nil)
 	if err != nil {
 		return err // Accept has answered
