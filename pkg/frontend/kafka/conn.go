@@ -61,7 +61,7 @@ func (f *Frontend) newConn(base *ingress.Conn, sasl bool) ingress.Session {
 	c.login = newLogin(c.ctx, &c.client, sasl)
 	c.quota = quotaMeter{client: &c.client, limiter: &f.core.Catalog.Access.Limiter}
 	c.pipeline = pipeline{socket: base, afterWork: c.afterWork}
-	c.fetcher = fetcher{client: &c.client, quota: &c.quota}
+	c.fetcher = fetcher{client: &c.client, quota: &c.quota, presence: &presence{}}
 	c.producer = producer{
 		ctx: c.ctx, client: &c.client, socket: base, pipeline: &c.pipeline, quota: &c.quota, owner: c,
 		checks: batchChecks{ctx: c.ctx, front: f},
@@ -249,6 +249,7 @@ func (c *conn) Tick(now time.Time) {
 // Closed implements ingress.Session.
 func (c *conn) Closed() {
 	c.cancel()
+	c.fetcher.presence.gone.Store(true)
 	c.pipeline.worker.Stop()
 	if !c.pipeline.busy {
 		c.fetcher.session.Close()

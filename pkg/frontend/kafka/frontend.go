@@ -33,6 +33,7 @@ type Frontend struct {
 	groups       *coordinator.Coordinator
 	shares       *sharing.Service
 	relay        *relay.Client // nil without Options.Peers
+	trips        *trips
 	leaderRacks  leaderRacks
 	recentTopics recentTopics
 	ids          knownIDs
@@ -45,7 +46,7 @@ type Frontend struct {
 
 // New returns a front end to be passed to the broker's Open. The broker needs topic.Options.Offsets.
 func New(o Options) *Frontend {
-	f := &Frontend{own: o, keys: keyTable(), ahead: offsetlog.AheadBudget{Bytes: maxReadAhead}}
+	f := &Frontend{own: o, keys: keyTable(), trips: newTrips(), ahead: offsetlog.AheadBudget{Bytes: maxReadAhead}}
 	f.checkers.New = func() any { return new(kafkabatch.Checker) }
 	f.largeChecks = make(chan struct{}, runtime.NumCPU())
 	return f

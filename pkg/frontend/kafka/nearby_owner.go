@@ -19,56 +19,50 @@ import (
 // This file is the owner's part in fetches from a nearby broker (KIP-392): it sends consumers to the broker in their rack, and
 // tells that broker what they get. nearby.go is the part of that broker.
 
-const (
-	// A consumer that comes back soon after it was sent away is served here, at first for minRedirectPause and then for twice as
-	// long each time. Its metadata may be old, or the nearby broker may be unable to serve it; in either case it must get records.
-	minRedirectPause, maxRedirectPause = 10 * time.Second, 5 * time.Minute
-	// relayWait is how long a request of another broker waits at the end of the log. It is less than kafkareaders counts a
-	// consumer as active.
-	relayWait = 10 * time.Second
-)
-
-// redirects remembers when a connection was last sent to another broker for a partition.
-type redirects struct {
-	notBefore time.Time
-	sentAt    time.Time
-	pause     time.Duration
-}
-
-// due reports whether the consumer may be sent away now. The first Fetch after a redirect decides how long it stays.
-func (r *redirects) due(now time.Time) bool {
-	if !r.sentAt.IsZero() {
-		if now.Sub(r.sentAt) < minRedirectPause {
-			r.pause = min(max(2*r.pause, minRedirectPause), maxRedirectPause)
-			r.notBefore = now.Add(r.pause)
-		} else {
-			r.pause = 0
-		}
-		r.sentAt = time.Time{}
-	}
-	return !now.Before(r.notBefore)
-}
+// relayWait is how long a request of another broker waits at the end of the log. It is less than kafkareaders counts a consumer as
+// active.
+const relayWait = 10 * time.Second
 
 // redirect names the broker in the consumer's rack as the one to read a partition from, if Metadata shows it as a replica.
 // An offset that is out of range is always answered here.
 func (f *fetched) redirect(ctx context.Context, c *fetcher, p *fetchedPartition) {
 	front, now := c.front, time.Now()
-	if p.err != nil || p.reader == nil || f.locality(c) != traffic.OtherRack || !p.reader.redirects.due(now) {
+	if p.err != nil || p.reader == nil || f.locality(c) != traffic.OtherRack || c.stays(p, now) {
 		return
 	}
 	r, brokers := p.reader, front.brokers(ctx, c.listener)
 	factor := topicconfig.ReplicationFactor(r.loaded.Policies(), front.defaultFactor(brokers))
 	nearby, found := brokers.replicaIn(f.request.Rack, p.wanted.Index, factor)
 	if !found {
-		r.redirects.notBefore = now.Add(minRedirectPause)
+		r.trip.stayUntil = now.Add(minStay)
 		return
 	}
 	tail := r.log.Tail()
 	if start, err := r.start(ctx); err == nil && start <= p.offset && p.offset <= tail.End {
 		p.start, p.stable, p.end = start, tail.Stable, tail.End
 		f.sendTo(p, nearby)
-		r.redirects.sentAt = now
+		r.trip = trip{conn: c.presence, sentAt: now, offset: p.offset, stay: r.trip.stay}
+		front.trips.put(c.tripKey(r), r.trip, now)
 	}
+}
+
+// stays reports that a consumer is served here for now. Its first Fetch after a trip decides for how long.
+func (c *fetcher) stays(p *fetchedPartition, now time.Time) bool {
+	r := p.reader
+	if r.trip.conn == nil {
+		r.trip = c.front.trips.inherit(c.tripKey(r), c.presence)
+	}
+	if !r.trip.sentAt.IsZero() {
+		back := comeback{conn: c.presence, offset: p.offset, end: r.log.Tail().Limit(p.committed)}
+		back.silence, back.relayed = r.loaded.Topic.Kafka().Fetchers().RelayedSilence(c.asFetcher().Member, now)
+		r.trip.end(back, now)
+		c.front.trips.put(c.tripKey(r), r.trip, now)
+	}
+	return now.Before(r.trip.stayUntil)
+}
+
+func (c *fetcher) tripKey(r *partitionReader) tripKey {
+	return tripKey{r.loaded.FullName, c.Host(), c.clientID}
 }
 
 // sendTo ends the Fetch without records for a partition, and names the broker to ask next.
@@ -108,6 +102,7 @@ type relayedPartition struct {
 	ctx     context.Context
 	key     fetchsession.Key
 	fetcher fetcher
+	asked   bool
 }
 
 // Host implements peer.
@@ -140,8 +135,12 @@ func (r *relayedPartition) Read(req relay.Request) relay.Answer {
 	}
 	c.readAhead()
 	f.visit(r.ctx, c, []*fetchsession.Partition{{Key: r.key, Offset: req.Offset, MaxBytes: req.MaxBytes}})
-	f.readUntil(r.ctx, c, wait)
 	p := &f.partitions[0]
+	if !r.asked && p.reader != nil {
+		r.asked = true
+		c.front.trips.noteArrival(c.tripKey(p.reader), req.Offset)
+	}
+	f.readUntil(r.ctx, c, wait)
 	p.finish(c, c.front.confirmOwner(r.ctx), time.Now(), req.Offset) // the other broker has yet to read the entries
 	defer relay.Release(p.batches)
 	return f.relayAnswer(p)

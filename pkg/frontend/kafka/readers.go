@@ -22,7 +22,7 @@ type partitionReader struct {
 	next      offsetlog.Position
 	ahead     *offsetlog.Ahead
 	catchUp   catchUpTurn
-	redirects redirects
+	trip      trip
 	lastBatch int  // the size of the last batch that it has read
 	atEnd     bool // its last Fetch has left nothing to read
 	reached   *reached
@@ -51,7 +51,8 @@ type reached struct {
 // its loop while no handler runs.
 type fetcher struct {
 	*client
-	quota *quotaMeter
+	quota    *quotaMeter
+	presence *presence // nil if it is relayed
 
 	session fetchsession.Session
 	byKey   map[partitionKey]*partitionReader
@@ -233,6 +234,6 @@ func (c *client) asFetcher() kafkareaders.Client {
 	client := c.groupClient()
 	return kafkareaders.Client{
 		Member: kafkareaders.Member{ClientID: client.ID, Host: client.Host}, Address: c.remote, Software: cmp.Or(c.software, "Kafka"),
-		ConnectedSince: c.accepted,
+		ConnectedSince: c.accepted, Relayed: c.relayed,
 	}
 }

@@ -26,6 +26,7 @@ type Client struct {
 	Member
 	Address, Software string
 	ConnectedSince    time.Time
+	Relayed           bool // it reads through another broker
 }
 
 // Fetchers are the connections that fetch a partition. Any goroutine may use them.
@@ -119,6 +120,24 @@ func (fs *Fetchers) Active() (n int) {
 		}
 	})
 	return n
+}
+
+// RelayedSilence returns for how long other brokers have asked for nothing on behalf of a client, if any still reads for it.
+func (fs *Fetchers) RelayedSilence(who Member, now time.Time) (silence time.Duration, found bool) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	for c, f := range fs.mu.byConnection {
+		if !f.Relayed || f.Member != who || c.Gone() {
+			continue
+		}
+		if f.waiting {
+			return 0, true
+		}
+		if since := now.Sub(f.last); !found || since < silence {
+			silence, found = since, true
+		}
+	}
+	return silence, found
 }
 
 func (fs *Fetchers) lowest() int64 {
