@@ -4,6 +4,6 @@
 // has left in order if the record is marked, and is missing if not. It stays missing, across restarts of all others, until it
 // comes back or an operator forgets it.
 //
-// The roster only informs people: no lookup and no takeover reads it. Bookies need none, because their groups name them until
-// their replicas have been replaced.
+// The roster informs people, and lets Kafka's Metadata name the replicas that are offline. No lookup and no takeover reads it.
+// Bookies need none, because their groups name them until their replicas have been replaced.
 package roster

@@ -7,10 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -75,37 +73,14 @@ type Env struct {
 // Roster follows the records of all brokers. Its methods may be called from any goroutine. A standalone's is nil, for which
 // Absent and Forget work.
 type Roster struct {
-	env Env
-	mu  struct {
-		sync.Mutex
-		byKey  map[string]record
-		synced bool
-	}
+	env     Env
+	records Records
 }
 
 // New returns a roster that is empty until Run.
 func New(env Env) (*Roster, error) {
 	r := &Roster{env: env}
-	r.mu.byKey = map[string]record{}
 	return r, r.observe()
-}
-
-func (r *Roster) changed(items []metadata.Item, synced bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.synced = r.mu.synced || synced
-	for _, item := range items {
-		delete(r.mu.byKey, item.Key)
-		if rec, ok := decode(item); ok {
-			r.mu.byKey[item.Key] = rec
-		}
-	}
-}
-
-func (r *Roster) records() (_ map[string]record, synced bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return maps.Clone(r.mu.byKey), r.mu.synced
 }
 
 // among finds the broker of a record. Its id changes with its binary port, and its name with its web port.
@@ -122,7 +97,7 @@ func (r *Roster) brokers(live []ownership.Member) (all []Broker) {
 	for _, m := range live {
 		all = append(all, Broker{Name: m.Name(), State: Alive})
 	}
-	records, _ := r.records()
+	records, _ := r.records.all()
 	for _, rec := range records {
 		switch _, alive := rec.among(live); {
 		case alive:
@@ -186,7 +161,7 @@ func (r *Roster) own() record {
 
 // Leave records that this broker stops in order. Run must have ended.
 func (r *Roster) Leave(ctx context.Context) {
-	if _, synced := r.records(); !synced {
+	if _, synced := r.records.all(); !synced {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, metastore.Timeout)

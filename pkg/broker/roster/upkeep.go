@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
 )
@@ -26,10 +25,10 @@ type upkeep struct {
 
 // Run registers this broker, and keeps all records current until ctx ends. It writes nothing while no broker comes or goes.
 func (r *Roster) Run(ctx context.Context) {
-	r.env.Metadata.Watch(ctx, metadata.RosterPrefix, r.changed)
+	r.records.Follow(ctx, r.env.Metadata)
 	u := upkeep{Roster: r}
 	for pause := 50 * time.Millisecond; jobs.Pause(ctx, pause) == nil; {
-		records, synced := r.records()
+		records, synced := r.records.all()
 		if !synced {
 			continue
 		}

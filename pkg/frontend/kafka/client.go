@@ -25,6 +25,7 @@ type client struct {
 	software          string // from ApiVersions
 	oldestAPIVersions bool   // it has sent that in version 0
 	namesRack         bool   // a heartbeat of the consumer protocol has had one
+	consumes          bool   // it has looked for the coordinator of a group, or has named its rack in a Fetch
 	refusal           error  // set by a handler: the connection closes after its answer
 }
 

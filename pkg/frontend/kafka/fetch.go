@@ -77,6 +77,7 @@ type fetchedPartition struct {
 func handleFetch(ctx context.Context, c *fetcher, req *kmsg.FetchRequest) kmsg.Response {
 	f := &fetched{FetchResponse: kmsg.NewPtrFetchResponse(), request: req, showsMarkers: c.showsMarkers(req)}
 	began := time.Now()
+	c.consumes = c.consumes || req.Rack != ""
 	c.readAhead()
 	req.MaxBytes = c.quota.limitFetch(req.MaxBytes)
 	f.plan = c.session.Begin(req, c.outdated(), began)

@@ -35,6 +35,7 @@ func handleFindCoordinator(ctx context.Context, c *client, req *kmsg.FindCoordin
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	switch req.CoordinatorType {
 	case groupKey:
+		c.consumes = true
 		resp.Coordinators = findCoordinators(ctx, c, keys, coordinator.TopicOf)
 		refuseKeys(ctx, c, resp.Coordinators, authz.DescribeGroup, codeGroupNotAuthorized)
 	case transactionKey:

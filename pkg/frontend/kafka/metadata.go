@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,8 +30,8 @@ func handleMetadata(ctx context.Context, c *client, req *kmsg.MetadataRequest) k
 	defer cancel()
 	resp, live := kmsg.NewPtrMetadataResponse(), c.front.nodes.live(ctx, c.listener)
 	resp.ClusterID = orNull(c.front.own.ClusterID(ctx))
-	brokers := c.front.listOf(live)
-	for _, n := range brokers.nodes {
+	brokers := c.front.listOf(live, c.listener)
+	for _, n := range c.brokersToName(brokers, req) {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: orNull(n.rack)})
 	}
 	if len(resp.Brokers) > 0 {
@@ -55,6 +57,18 @@ func handleMetadata(ctx context.Context, c *client, req *kmsg.MetadataRequest) k
 		resp.AuthorizedOperations = c.clusterOperations(ctx)
 	}
 	return resp
+}
+
+// brokersToName returns the live brokers, and to a consumer of Kafka's Java client also those that have gone offline lately. That
+// client rebalances its group when the racks of a partition's replicas change, and knows only the racks of the brokers that are
+// named. It reads from no replica that is offline. Other clients would keep trying to, and tools would ask each broker.
+func (c *client) brokersToName(brokers brokerList, req *kmsg.MetadataRequest) []node {
+	namesNoTopic := req.Topics != nil && len(req.Topics) == 0
+	if !c.consumes || namesNoTopic || !strings.HasPrefix(c.software, "apache-kafka-java ") {
+		return brokers.nodes
+	}
+	lately := slices.DeleteFunc(slices.Clone(brokers.offline), func(n node) bool { return n.rack == "" || n.absence > keepPlaceFor })
+	return slices.Concat(brokers.nodes, lately)
 }
 
 // namedTopic is a topic under the name that the client has used.
@@ -121,8 +135,9 @@ func (f *Frontend) metadataOf(ctx context.Context, t namedTopic, leaders leaders
 			p.Leader, p.ErrorCode = n.id, 0
 		}
 		p.Replicas = brokers.replicasOf(p.Leader, i, factor)
-		if p.ErrorCode == 0 {
-			p.ISR = p.Replicas
+		p.ISR, p.OfflineReplicas = brokers.split(p.Replicas)
+		if p.ErrorCode != 0 {
+			p.ISR = nil
 		}
 		out.Partitions = append(out.Partitions, p)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/roster"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/jobs"
@@ -47,6 +48,8 @@ type node struct {
 	host string
 	port int32
 	rack string
+
+	absence time.Duration // of one that is offline
 }
 
 // nodes follows the records of all brokers. Any goroutine.
@@ -54,6 +57,7 @@ type nodes struct {
 	core       *broker.Core
 	own        map[string]string
 	started    time.Time
+	remembered roster.Records
 	registered chan struct{} // closed when this broker's record is known
 	mu         struct {
 		sync.Mutex
@@ -72,6 +76,7 @@ func (n *nodes) setUp(core *broker.Core) {
 func (n *nodes) register(ctx context.Context) {
 	if watch := n.core.Metadata.Watch; watch != nil {
 		watch(ctx, metadata.KafkaNodesPrefix, n.changed)
+		n.remembered.Follow(ctx, n.core.Metadata)
 	}
 	for n.store(ctx) != nil {
 		if !jobs.Receive(ctx, time.After(200*time.Millisecond)) {
@@ -132,14 +137,30 @@ func (n *nodes) live(ctx context.Context, listener string) map[string]node {
 	jobs.Receive(ctx, n.registered)
 	all := map[string]node{}
 	for _, m := range n.core.Owners.Live() {
-		r, ok := n.recordOf(m)
-		host, text, err := net.SplitHostPort(r.Listeners[listener])
-		port, _ := strconv.Atoi(text)
-		if ok && err == nil {
-			all[m.Service().Any()] = node{r.ID, host, int32(port), r.Rack}
+		r, current := n.recordOf(m)
+		if at, listens := r.nodeAt(listener); current && listens {
+			all[m.Service().Any()] = at
 		}
 	}
 	return all
+}
+
+// offline returns the brokers that the cluster remembers with a listener of this name, and that are not among the live ones.
+func (n *nodes) offline(live []node, listener string) (all []node) {
+	for id, absence := range n.remembered.Absences() {
+		r, _ := n.recordOf(ownership.Member{ID: id})
+		if at, listens := r.nodeAt(listener); listens && !slices.ContainsFunc(live, func(l node) bool { return l.id == at.id }) {
+			at.absence = absence
+			all = append(all, at)
+		}
+	}
+	return all
+}
+
+func (r nodeRecord) nodeAt(listener string) (_ node, listens bool) {
+	host, text, err := net.SplitHostPort(r.Listeners[listener])
+	port, _ := strconv.Atoi(text)
+	return node{id: r.ID, host: host, port: int32(port), rack: r.Rack}, err == nil
 }
 
 // allListen reports whether every live broker has a Kafka listener. Only then may Kafka's clients begin to use a topic: a broker

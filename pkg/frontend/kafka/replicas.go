@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,63 +24,111 @@ const (
 	codeNoReassignment    = 85
 )
 
-// brokerList is the live brokers of one listener.
+// keepPlaceFor is how long a broker that is offline stays a replica although another could take its place. A restart, or the
+// replacement of a machine, then changes no list.
+const keepPlaceFor = 10 * time.Minute
+
+// brokerList is the brokers of one listener.
 type brokerList struct {
+	nodes   []node // the live ones, by id
+	offline []node
+	self    node
+	// Replicas are chosen among the current brokers if those are enough, and else among all.
+	current, all replicaPool
+}
+
+// replicaPool is brokers that may be shown as replicas.
+type replicaPool struct {
 	nodes  []node   // by id
 	byRack [][]node // by the rack's name; without the brokers that have none
-	self   node
 }
 
 func (f *Frontend) brokers(ctx context.Context, listener string) brokerList {
-	return f.listOf(f.nodes.live(ctx, listener))
+	return f.listOf(f.nodes.live(ctx, listener), listener)
 }
 
-func (f *Frontend) listOf(live map[string]node) brokerList {
-	return newBrokerList(slices.Collect(maps.Values(live)), live[f.core.Owners.Self().Service().Any()])
+func (f *Frontend) listOf(live map[string]node, listener string) brokerList {
+	l := brokerList{nodes: slices.SortedFunc(maps.Values(live), byNodeID), self: live[f.core.Owners.Self().Service().Any()]}
+	l.offline = f.nodes.offline(l.nodes, listener)
+	l.all = newReplicaPool(slices.Concat(l.nodes, l.offline))
+	l.current = l.all
+	if slices.ContainsFunc(l.offline, l.isReplaced) {
+		l.current = newReplicaPool(slices.DeleteFunc(slices.Clone(l.all.nodes), l.isReplaced))
+	}
+	return l
 }
 
-func newBrokerList(nodes []node, self node) brokerList {
-	slices.SortFunc(nodes, func(a, b node) int { return cmp.Compare(a.id, b.id) })
-	l, racks := brokerList{nodes: nodes, self: self}, map[string][]node{}
+func byNodeID(a, b node) int { return cmp.Compare(a.id, b.id) }
+
+// isReplaced reports that a broker has been offline for long, and that a live one is in its rack, or like it in none.
+func (l brokerList) isReplaced(n node) bool {
+	return n.absence > keepPlaceFor && slices.ContainsFunc(l.nodes, func(live node) bool { return live.rack == n.rack })
+}
+
+func newReplicaPool(nodes []node) replicaPool {
+	slices.SortFunc(nodes, byNodeID)
+	p, racks := replicaPool{nodes: nodes}, map[string][]node{}
 	for _, n := range nodes {
 		racks[n.rack] = append(racks[n.rack], n)
 	}
 	delete(racks, "")
 	for _, rack := range slices.Sorted(maps.Keys(racks)) {
-		l.byRack = append(l.byRack, racks[rack])
+		p.byRack = append(p.byRack, racks[rack])
 	}
-	return l
+	return p
 }
 
 // defaultFactor is shown for a topic that was given none. It gives each rack a replica, because Kafka's Java client reads only
 // from a broker that is among them.
 func (f *Frontend) defaultFactor(l brokerList) int {
-	return max(f.own.ReplicationFactor, len(l.byRack))
+	return max(f.own.ReplicationFactor, len(l.all.byRack))
 }
 
-// replicasOf returns so many ids of live brokers: the leader, one broker of each other rack, and then any. Ids repeat if there are
-// fewer brokers. Brokers that see the same members agree.
+// replicasOf returns so many ids of brokers: the leader, one broker of each other rack, and then any. Ids repeat only if the
+// cluster has fewer brokers, dead or alive. Brokers that see the same members agree.
 func (l brokerList) replicasOf(leader, partition int32, factor int16) []int32 {
-	if len(l.nodes) == 0 {
+	if len(l.current.nodes) >= int(factor) {
+		return l.current.choose(leader, partition, factor)
+	}
+	return l.all.choose(leader, partition, factor)
+}
+
+func (p replicaPool) choose(leader, partition int32, factor int16) []int32 {
+	if len(p.nodes) == 0 {
 		return nil
 	}
-	first := max(0, slices.IndexFunc(l.nodes, func(n node) bool { return n.id == leader }))
-	ids := append(make([]int32, 0, factor), l.nodes[first].id)
+	first := max(0, slices.IndexFunc(p.nodes, func(n node) bool { return n.id == leader }))
+	ids := append(make([]int32, 0, factor), p.nodes[first].id)
 	turn := first + int(partition)
-	for i := range l.byRack {
-		if rack := l.byRack[(turn+i)%len(l.byRack)]; len(ids) < int(factor) && rack[0].rack != l.nodes[first].rack {
+	for i := range p.byRack {
+		if rack := p.byRack[(turn+i)%len(p.byRack)]; len(ids) < int(factor) && rack[0].rack != p.nodes[first].rack {
 			ids = append(ids, rack[turn%len(rack)].id)
 		}
 	}
 	for i := 1; len(ids) < int(factor); i++ {
-		if id := l.nodes[(first+i)%len(l.nodes)].id; i >= len(l.nodes) || !slices.Contains(ids, id) {
+		if id := p.nodes[(first+i)%len(p.nodes)].id; i >= len(p.nodes) || !slices.Contains(ids, id) {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-// replicaIn returns the replica in a rack of a partition that this broker leads.
+// split returns those of the replicas that are alive, and those that are not.
+func (l brokerList) split(replicas []int32) (inSync, offline []int32) {
+	if len(l.offline) == 0 {
+		return replicas, nil
+	}
+	for _, id := range replicas {
+		if slices.ContainsFunc(l.offline, func(n node) bool { return n.id == id }) {
+			offline = append(offline, id)
+		} else {
+			inSync = append(inSync, id)
+		}
+	}
+	return inSync, offline
+}
+
+// replicaIn returns the live replica in a rack of a partition that this broker leads.
 func (l brokerList) replicaIn(rack string, partition int32, factor int16) (id int32, found bool) {
 	for _, id := range l.replicasOf(l.self.id, partition, factor) {
 		if slices.ContainsFunc(l.nodes, func(n node) bool { return n.id == id && n.rack == rack }) {
