@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -24,6 +25,8 @@ import (
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/sys/eventloop"
 	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/testkit/loopback"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -32,9 +35,15 @@ const Patience = 10 * time.Second
 // Start opens a broker on bookies in memory.
 func Start(t testing.TB, change ...func(*Options)) (*Broker, *bookietest.Cluster) {
 	t.Helper()
+	cluster := Bookies(t)
+	return StartOn(t, cluster, change...), cluster
+}
+
+// Bookies starts bookies in memory, and closes them with the test.
+func Bookies(t testing.TB) *bookietest.Cluster {
 	cluster := bookietest.New(bookietest.Options{})
-	s := StartOn(t, cluster, change...)
-	return s, cluster
+	t.Cleanup(cluster.Close)
+	return cluster
 }
 
 // Options are those of a broker and of its Pulsar front end.
@@ -52,7 +61,7 @@ type Broker struct {
 	now    broker.Options // see Change
 }
 
-// StartOn opens a broker on given bookies, and closes it with the test.
+// StartOn opens a broker on given bookies, and closes it with the test. In a bubble its port is in memory.
 func StartOn(t testing.TB, cluster *bookietest.Cluster, change ...func(*Options)) *Broker {
 	t.Helper()
 	client := cluster.Client()
@@ -65,6 +74,11 @@ func StartOn(t testing.TB, cluster *bookietest.Cluster, change ...func(*Options)
 	for _, f := range change {
 		f(&o)
 	}
+	var port net.Listener
+	if bubble.Holds(t) && !o.Pulsar.NoPorts {
+		port = loopback.Of(t).Listen(o.Pulsar.ListenAddress)
+		o.Pulsar.NoPorts, o.Pulsar.ListenAddress, o.Backend = true, port.Addr().String(), eventloop.Portable
+	}
 	s := &Broker{Pulsar: pulsar.New(o.Pulsar), Opened: time.Now()}
 	var err error
 	s.Server, err = broker.Open(t.Context(), o.Options, append([]broker.Frontend{s.Pulsar}, o.Others...)...)
@@ -72,6 +86,9 @@ func StartOn(t testing.TB, cluster *bookietest.Cluster, change ...func(*Options)
 		t.Fatal(err)
 	}
 	s.now = *s.Options
+	if port != nil {
+		go s.accept(port)
+	}
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), Patience)
 		defer cancel()
@@ -80,6 +97,17 @@ func StartOn(t testing.TB, cluster *bookietest.Cluster, change ...func(*Options)
 		}
 	})
 	return s
+}
+
+// accept serves a port in memory. The first connection that a closed broker refuses closes the port.
+func (s *Broker) accept(port net.Listener) {
+	defer port.Close()
+	for {
+		c, err := port.Accept()
+		if err != nil || errors.Is(s.Pulsar.Serve(c), eventloop.ErrClosed) {
+			return
+		}
+	}
 }
 
 // Change puts dynamic options in force, as a stored setting does.
@@ -123,7 +151,7 @@ type Peer struct {
 
 func Dial(t *testing.T, s *Broker) *Peer {
 	t.Helper()
-	c, err := net.Dial("tcp", strings.TrimPrefix(s.Self().ServiceURL, "pulsar://"))
+	c, err := loopback.Of(t).Dial(t.Context(), strings.TrimPrefix(s.Self().ServiceURL, "pulsar://"))
 	if err != nil {
 		t.Fatal(err)
 	}

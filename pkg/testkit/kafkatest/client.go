@@ -33,6 +33,17 @@ func Dial(t testing.TB, address string) *Client {
 	return &Client{T: t, Conn: conn}
 }
 
+// Pipe is Dial without a socket, for a bubble. serve is given the broker's end.
+func Pipe(t testing.TB, serve func(net.Conn) error) *Client {
+	t.Helper()
+	mine, theirs := net.Pipe()
+	t.Cleanup(func() { _ = mine.Close() })
+	if err := serve(theirs); err != nil {
+		t.Fatal(err)
+	}
+	return &Client{T: t, Conn: mine}
+}
+
 // Call sends a request in the version that is set in it, and returns its answer.
 func Call[R kmsg.Response](c *Client, req kmsg.Request) R {
 	c.T.Helper()
