@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/testkit/loopback"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
 )
@@ -17,30 +18,33 @@ import (
 // All bookies come back with other addresses. The metadata know the old ones only, and cannot be changed before their members
 // have found one another.
 func TestAllBookiesHaveMoved(t *testing.T) {
-	c := newCluster(t, 3, nil)
-	c.fill(1, 7, 3)
-	c.stopAll()
-	for _, conn := range c.conns {
-		_ = conn.Close()
-	}
-	clear(c.conns)
-	for id, b := range c.nodes {
-		l := storagetest.Listen(t, "127.0.0.1:0")
-		b.addr = l.Addr().String()
-		c.start(id, l)
-	}
-	for id, b := range c.nodes {
-		for other, at := range c.nodes {
-			if other != id {
-				b.PeerDiscovered(other, at.addr)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.fill(1, 7, 3)
+		c.stopAll()
+		for _, conn := range c.conns {
+			_ = conn.Close()
+		}
+		clear(c.conns)
+		for id, b := range c.nodes {
+			l := c.listen(loopback.AnyPort)
+			b.addr = l.Addr().String()
+			c.start(id, l)
+		}
+		for id, b := range c.nodes {
+			for other, at := range c.nodes {
+				if other != id {
+					b.PeerDiscovered(other, at.addr)
+				}
 			}
 		}
-	}
-	for id := range c.nodes {
-		c.ready(id)
-		c.holds(id, 1, 7, 3)
-	}
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpFence, Ledger: 7, Epoch: 2}), bookiepb.Code_OK, 2)
+		for id := range c.nodes {
+			c.ready(id)
+			c.holds(id, 1, 7, 3)
+		}
+		c.want(c.execute(1, ledger.Command{Op: ledger.OpFence, Ledger: 7, Epoch: 2}), bookiepb.Code_OK, 2)
+	})
 }
 
 // All bookies come back with one another's addresses, as when a network gives them out anew. They find each other.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/simdisk"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
@@ -18,12 +19,15 @@ import (
 
 // What does no harm shares one cluster.
 func TestServices(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { // no change of leaders but those that the tests make
-		o.Raft.PreferredTimeout, o.Raft.FollowerTimeout, o.Raft.MetadataTimeout = time.Second, 2*time.Second, 1500*time.Millisecond
-	})
-	c.run(t, []subtest{
-		{"status", testStatus}, {"ledger life", testLedgerLife}, {"refusals", testRefusals},
-		{"metadata", testMetadataService}, {"join", testJoin},
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) { // no change of leaders but those that the tests make
+			o.Raft.PreferredTimeout, o.Raft.FollowerTimeout, o.Raft.MetadataTimeout = time.Second, 2*time.Second, 1500*time.Millisecond
+		})
+		c.run(t, []subtest{
+			{"status", testStatus}, {"ledger life", testLedgerLife}, {"refusals", testRefusals},
+			{"metadata", testMetadataService}, {"join", testJoin},
+		})
 	})
 }
 
@@ -230,7 +234,7 @@ func testPowerCutOfAll(t *testing.T, c *cluster) {
 	for id, b := range c.nodes {
 		b.disk = after[id]
 		b.fs = simdisk.NewInject(b.disk)
-		c.start(id, storagetest.Listen(t, b.addr))
+		c.start(id, nil)
 	}
 	for id := range c.nodes {
 		c.ready(id)
@@ -287,10 +291,13 @@ func testStatus(t *testing.T, c *cluster) {
 
 // A failure may come at any moment of opening and closing.
 func TestFailureBesideOpenAndClose(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	b := c.nodes["a"].Bookie
-	var wg sync.WaitGroup
-	wg.Go(func() { b.health.Fail(errors.New("a test wants it")) })
-	wg.Go(func() { c.stop("a") })
-	wg.Wait()
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		b := c.nodes["a"].Bookie
+		var wg sync.WaitGroup
+		wg.Go(func() { b.health.Fail(errors.New("a test wants it")) })
+		wg.Go(func() { c.stop("a") })
+		wg.Wait()
+	})
 }

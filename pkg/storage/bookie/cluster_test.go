@@ -27,12 +27,14 @@ import (
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/vfs"
+	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/testkit/loopback"
 	"geminga/pkg/testkit/simdisk"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
 )
 
-// A cluster mostly waits for its elections, so more of them run at once than the usual two cores suggest. -parallel overrides it.
+// A cluster often waits for its metadata's disk, so more of them run at once than two cores suggest. -parallel overrides it.
 func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "8"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -41,17 +43,18 @@ func TestMain(m *testing.M) {
 	storagetest.Main(m)
 }
 
-// cluster is some bookies in this process, on loopback ports, each with a directory and a disk that can be made to
+// cluster is some bookies in this process, on the test's loopback, each with a directory and a disk that can be made to
 // fail. Names are a, b, c….
 type cluster struct {
-	t       testing.TB
-	dir     string
-	change  func(*Options)
-	members []Member
-	nodes   map[string]*testBookie
-	conns   map[string]*grpc.ClientConn
-	dialing sync.Mutex // of conns
-	retries int        // of commands by execute: each may be in the log
+	t        testing.TB
+	loopback *loopback.Net
+	dir      string
+	change   func(*Options)
+	members  []Member
+	nodes    map[string]*testBookie
+	conns    map[string]*grpc.ClientConn
+	dialing  sync.Mutex // of conns
+	retries  int        // of commands by execute: each may be in the log
 }
 
 type testBookie struct {
@@ -87,14 +90,12 @@ func newCluster(t testing.TB, n int, change func(*Options)) *cluster {
 // newClusterOn uses the real disk if asked to.
 func newClusterOn(t testing.TB, n int, onDisk bool, change func(*Options)) *cluster {
 	t.Helper()
-	if t, ok := t.(*testing.T); ok {
-		t.Parallel()
-	}
 	c := &cluster{t: t, dir: t.TempDir(), change: change, nodes: map[string]*testBookie{}, conns: map[string]*grpc.ClientConn{}}
+	c.loopback = loopback.Of(t)
 	listeners := map[string]net.Listener{}
 	for i := range n {
 		id := string(rune('a' + i))
-		l := storagetest.Listen(t, "127.0.0.1:0")
+		l := c.listen(loopback.AnyPort)
 		listeners[id] = l
 		b := newTestBookie(id, l.Addr().String())
 		if onDisk {
@@ -119,7 +120,7 @@ func newClusterOn(t testing.TB, n int, onDisk bool, change func(*Options)) *clus
 // join adds a bookie that is no member of the metadata group.
 func (c *cluster) join(id string) {
 	c.t.Helper()
-	l := storagetest.Listen(c.t, "127.0.0.1:0")
+	l := c.listen(loopback.AnyPort)
 	b := newTestBookie(id, l.Addr().String())
 	c.nodes[id] = b
 	c.init(b)
@@ -137,6 +138,15 @@ func (c *cluster) init(b *testBookie) {
 	}
 }
 
+// listen opens a port. Outside a bubble, it is none that a stopped bookie of another test will come back to.
+func (c *cluster) listen(address string) net.Listener {
+	c.t.Helper()
+	if bubble.Holds(c.t) {
+		return c.loopback.Listen(address)
+	}
+	return storagetest.Listen(c.t, address)
+}
+
 func (c *cluster) options(b *testBookie, l net.Listener) Options {
 	o := Options{
 		DataDir: b.data, MetadataDir: filepath.Join(c.dir, b.id), FS: b.fs, Listener: l, ListenAddress: b.addr,
@@ -151,16 +161,22 @@ func (c *cluster) options(b *testBookie, l net.Listener) Options {
 	if _, bench := c.t.(*testing.B); !bench {
 		o.Journal.TailSize = storagetest.TailSize
 	}
+	if c.loopback != nil && bubble.Holds(c.t) { // a sim has a network of its own, and on real ports the default is to be tested
+		o.Dial = c.loopback.Dial
+	}
 	if c.change != nil {
 		c.change(&o)
 	}
 	return o
 }
 
-// start opens a bookie at its address.
+// start opens a bookie at its address, on l if that is not nil.
 func (c *cluster) start(id string, l net.Listener) {
 	c.t.Helper()
 	b := c.nodes[id]
+	if l == nil {
+		l = c.listen(b.addr)
+	}
 	var err error
 	b.Bookie, err = Open(context.Background(), c.options(b, l))
 	if err != nil {
@@ -237,12 +253,8 @@ func (c *cluster) restartFresh(id string) *testBookie {
 
 func (c *cluster) run(t *testing.T, all []subtest) {
 	for _, f := range all {
-		t.Run(f.name, func(t *testing.T) {
-			old := c.t
-			defer func() { c.t = old }()
-			c.t = t
-			f.run(t, c)
-		})
+		t.Log(f.name) // a bubble can have no subtests
+		f.run(t, c)
 	}
 }
 
@@ -295,7 +307,8 @@ func (c *cluster) conn(id string) *grpc.ClientConn {
 		return conn
 	}
 	conn, err := grpc.NewClient("passthrough:///"+c.nodes[id].addr,
-		append(bookiepb.ClientOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+		append(bookiepb.ClientOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithContextDialer(c.loopback.Dial))...)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/storage/bookie/fault"
 	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
 )
@@ -46,7 +47,7 @@ func (c *cluster) compareAll() (errs map[string]error) {
 func TestDifferentStateIsRepaired(t *testing.T) {
 	t.Parallel()
 	for _, leads := range []bool{false, true} {
-		t.Run(map[bool]string{false: "follower", true: "leader"}[leads], func(t *testing.T) {
+		bubble.Run(t, map[bool]string{false: "follower", true: "leader"}[leads], func(t *testing.T) {
 			var readers []metric.Reader
 			c := newCluster(t, 3, func(o *Options) {
 				o.TrailingLogBytes, o.RecentBytes = -1, 1
@@ -116,110 +117,122 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 // A state that was wrong had entries given up that the right one has, from the midst of records of which the rest is here. They
 // are fetched like any other.
 func TestWronglyPrunedEntriesAreFetched(t *testing.T) {
-	c, want := newPruningCluster(t)
-	victim, _ := c.follower()
-	for i := range ledger.EntryID(60) {
-		proposal := interleave(want, i)
-		if err := c.nodes[c.leader(1)].groups.Get(1).Raft.Apply(proposal, storagetest.Patience).Error(); err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, want := newPruningCluster(t)
+		victim, _ := c.follower()
+		for i := range ledger.EntryID(60) {
+			proposal := interleave(want, i)
+			if err := c.nodes[c.leader(1)].groups.Get(1).Raft.Apply(proposal, storagetest.Patience).Error(); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	for id := range want {
-		c.serves(victim, id, want[id])
-	}
-	before := c.nodes[victim].groups.Get(1)
-	c.corruptState(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 8})
-	c.corruptState(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 9})
-	c.compact(victim)
-	if err := c.nodes[victim].reclaimer.runOnce(t.Context(), false); err != nil || c.pruned(victim) == 0 {
-		t.Fatalf("nothing was given up: %v", err)
-	}
-	c.compareAll()
-	c.eventually("it has begun again", func() bool {
-		g := c.nodes[victim].groups.Get(1)
-		return g != nil && g != before && g.Backfiller.Complete()
+		for id := range want {
+			c.serves(victim, id, want[id])
+		}
+		before := c.nodes[victim].groups.Get(1)
+		c.corruptState(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 8})
+		c.corruptState(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 9})
+		c.compact(victim)
+		if err := c.nodes[victim].reclaimer.runOnce(t.Context(), false); err != nil || c.pruned(victim) == 0 {
+			t.Fatalf("nothing was given up: %v", err)
+		}
+		c.compareAll()
+		c.eventually("it has begun again", func() bool {
+			g := c.nodes[victim].groups.Get(1)
+			return g != nil && g != before && g.Backfiller.Complete()
+		})
+		for id := range want {
+			c.serves(victim, id, want[id])
+		}
 	})
-	for id := range want {
-		c.serves(victim, id, want[id])
-	}
 }
 
 // Replicas are seen at the same index while entries come all the time, whoever asks: no difference, and no lack of them.
 func TestCompareWhileWriting(t *testing.T) {
-	reader := metric.NewManualReader()
-	c := newCluster(t, 3, func(o *Options) {
-		if o.MetadataDir[len(o.MetadataDir)-1] == 'b' {
-			o.MeterProvider = metric.NewMeterProvider(metric.WithReader(reader))
-		}
-	})
-	c.create(7)
-	ctx, stop := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
-	for id, b := range c.nodes {
-		g := b.groups.Get(1)
-		wg.Go(func() {
-			for range 3 {
-				if err := g.Compare(t.Context()); err != nil {
-					t.Errorf("%s: %v", id, err)
-				}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		reader := metric.NewManualReader()
+		c := newCluster(t, 3, func(o *Options) {
+			if o.MetadataDir[len(o.MetadataDir)-1] == 'b' {
+				o.MeterProvider = metric.NewMeterProvider(metric.WithReader(reader))
 			}
 		})
-	}
-	go func() {
-		wg.Wait()
-		stop()
-	}()
-	for next := ledger.EntryID(0); ctx.Err() == nil; next++ {
-		c.write(7, next, 1)
-	}
-	if n := counted(t, reader, "geminga.bookie.compare.rounds", ""); n != 3 {
-		t.Errorf("compared %d times", n)
-	}
-	if n := counted(t, reader, "geminga.bookie.compare.differences", ""); n != 0 {
-		t.Errorf("%d differences", n)
-	}
+		c.create(7)
+		ctx, stop := context.WithCancel(t.Context())
+		var wg sync.WaitGroup
+		for id, b := range c.nodes {
+			g := b.groups.Get(1)
+			wg.Go(func() {
+				for range 3 {
+					if err := g.Compare(t.Context()); err != nil {
+						t.Errorf("%s: %v", id, err)
+					}
+				}
+			})
+		}
+		go func() {
+			wg.Wait()
+			stop()
+		}()
+		for next := ledger.EntryID(0); ctx.Err() == nil; next++ {
+			c.write(7, next, 1)
+		}
+		if n := counted(t, reader, "geminga.bookie.compare.rounds", ""); n != 3 {
+			t.Errorf("compared %d times", n)
+		}
+		if n := counted(t, reader, "geminga.bookie.compare.differences", ""); n != 0 {
+			t.Errorf("%d differences", n)
+		}
+	})
 }
 
 // Where no two of three replicas agree nobody can tell who is right: all go on, and say so.
 func TestNoRepairWithoutAMajority(t *testing.T) {
-	var log lockedBuffer
-	c := newCluster(t, 3, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-	c.create(7)
-	want := c.write(7, 0, 20)
-	for id := range c.nodes {
-		c.serves(id, 7, want)
-	}
-	last := ledger.EntryID(10)
-	for id := range c.nodes {
-		c.corruptState(id, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: last})
-		last++
-	}
-	c.compareAll()
-	for id, b := range c.nodes {
-		if g := b.groups.Get(1); g == nil || !g.Health.OK() {
-			t.Errorf("%s has stopped", id)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		var log lockedBuffer
+		c := newCluster(t, 3, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		c.create(7)
+		want := c.write(7, 0, 20)
+		for id := range c.nodes {
+			c.serves(id, 7, want)
 		}
-	}
-	if !strings.Contains(log.String(), "no majority of the replicas agrees") {
-		t.Error(log.String())
-	}
+		last := ledger.EntryID(10)
+		for id := range c.nodes {
+			c.corruptState(id, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: last})
+			last++
+		}
+		c.compareAll()
+		for id, b := range c.nodes {
+			if g := b.groups.Get(1); g == nil || !g.Health.OK() {
+				t.Errorf("%s has stopped", id)
+			}
+		}
+		if !strings.Contains(log.String(), "no majority of the replicas agrees") {
+			t.Error(log.String())
+		}
+	})
 }
 
 // Entries that are whole by their own checksums, and not those that the group has agreed on, are found by the scrub of the
 // replica that has them, and replaced.
 func TestWrongEntriesAreReplaced(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) {
-		o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, 1<<40
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) {
+			o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, 1<<40
+		})
+		victim, want := c.compactedFollower(20)
+		g := c.nodes[victim].groups.Get(1)
+		c.storeWrongEntry(victim, 7, 5, want[5])
+		if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 1 {
+			t.Fatalf("%d ledgers are wrong", wrong)
+		}
+		c.eventually("it is right again", func() bool { return !g.Backfiller.Verifier.Quarantine.Contains(7) })
+		c.serves(victim, 7, want)
+		if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 0 {
+			t.Errorf("%d ledgers are wrong", wrong)
+		}
 	})
-	victim, want := c.compactedFollower(20)
-	g := c.nodes[victim].groups.Get(1)
-	c.storeWrongEntry(victim, 7, 5, want[5])
-	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 1 {
-		t.Fatalf("%d ledgers are wrong", wrong)
-	}
-	c.eventually("it is right again", func() bool { return !g.Backfiller.Verifier.Quarantine.Contains(7) })
-	c.serves(victim, 7, want)
-	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 0 {
-		t.Errorf("%d ledgers are wrong", wrong)
-	}
 }

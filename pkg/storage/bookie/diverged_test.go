@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/storage/bookie/raftnode"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storagetest"
 )
 
@@ -72,38 +73,42 @@ func shortLogs(o *Options) {
 // it gets a snapshot which its log contradicts. The library alone would send that snapshot for ever. The replica starts
 // again without the tail, and the bookie goes on.
 func TestDivergedReplicaStartsAgain(t *testing.T) {
-	c := newCluster(t, 3, shortLogs)
-	c.create(7)
-	want := c.write(7, 0, 10)
-	away, others := c.follower()
-	c.serves(away, 7, want)
-	c.stopAll()
-	var term uint64
-	c.edit(away, func(g *journal.Group) {
-		term = c.appendUncommitted(g, 100, func(ledger.EntryID) []byte { return storagetest.Append(7, 1, 10, "never committed") })
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, shortLogs)
+		c.create(7)
+		want := c.write(7, 0, 10)
+		away, others := c.follower()
+		c.serves(away, 7, want)
+		c.stopAll()
+		var term uint64
+		c.edit(away, func(g *journal.Group) {
+			term = c.appendUncommitted(g, 100, func(ledger.EntryID) []byte { return storagetest.Append(7, 1, 10, "never committed") })
+		})
+		for _, id := range others {
+			c.edit(id, func(g *journal.Group) { c.setTerm(g, term+5) })
+			c.start(id, nil)
+		}
+		want = append(want, c.write(7, 10, 20)...)
+		c.replicated(others, 7, want)
+		c.start(away, nil)
+		c.serves(away, 7, want)
+		c.awaitComplete(away)
+		want = append(want, c.write(7, 30, 5)...)
+		c.serves(away, 7, want)
+		if err := c.nodes[away].health.Err(); err != nil {
+			t.Errorf("the bookie failed: %v", err)
+		}
 	})
-	for _, id := range others {
-		c.edit(id, func(g *journal.Group) { c.setTerm(g, term+5) })
-		c.start(id, nil)
-	}
-	want = append(want, c.write(7, 10, 20)...)
-	c.replicated(others, 7, want)
-	c.start(away, nil)
-	c.serves(away, 7, want)
-	c.awaitComplete(away)
-	want = append(want, c.write(7, 30, 5)...)
-	c.serves(away, 7, want)
-	if err := c.nodes[away].health.Err(); err != nil {
-		t.Errorf("the bookie failed: %v", err)
-	}
 }
 
 // The same when the log is damaged as well, and the replica began again before it was emptied; or when a loss of power ended a
 // repair that had forgotten it, and the group's values with it. What was never committed is not handed out in the place of what
 // the snapshot names, though its own checksums are right.
 func TestDivergedReplicaWithADamagedLog(t *testing.T) {
+	t.Parallel()
 	for name, forgotten := range map[string]bool{"damaged": false, "forgotten": true} {
-		t.Run(name, func(t *testing.T) { testDivergedReplica(t, forgotten) })
+		bubble.Run(t, name, func(t *testing.T) { testDivergedReplica(t, forgotten) })
 	}
 }
 
@@ -158,34 +163,37 @@ func testDivergedReplica(t *testing.T, forgotten bool) {
 // leader. It is killed when it has that, before its log is gone. The next try does not take the log for what the snapshot names:
 // its entries may be whole, and of the right size.
 func TestRepairOfADivergedReplicaIsCutShort(t *testing.T) {
-	c := newCluster(t, 3, shortLogs)
-	c.create(7)
-	want := c.write(7, 0, 10)
-	away, others := c.follower()
-	c.serves(away, 7, want)
-	c.stopAll()
-	var term, last uint64
-	var damaged journal.RecordInfo
-	c.edit(away, func(g *journal.Group) {
-		term = c.appendUncommitted(g, 20, func(i ledger.EntryID) []byte {
-			return storagetest.Append(7, 1, 10+i, fmt.Sprintf("ledger %d, entry %d: %01000d", 7, 10+i, 0))
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, shortLogs)
+		c.create(7)
+		want := c.write(7, 0, 10)
+		away, others := c.follower()
+		c.serves(away, 7, want)
+		c.stopAll()
+		var term, last uint64
+		var damaged journal.RecordInfo
+		c.edit(away, func(g *journal.Group) {
+			term = c.appendUncommitted(g, 20, func(i ledger.EntryID) []byte {
+				return storagetest.Append(7, 1, 10+i, fmt.Sprintf("ledger %d, entry %d: %01000d", 7, 10+i, 0))
+			})
+			last = g.LastIndex()
+			g.EachRecord(func(h journal.RecordInfo) bool {
+				damaged = h
+				return true
+			})
 		})
-		last = g.LastIndex()
-		g.EachRecord(func(h journal.RecordInfo) bool {
-			damaged = h
-			return true
-		})
+		c.overwrite(away, damaged.Place.Segment, damaged.Place.DataOffset()+100)
+		for _, id := range others {
+			c.edit(id, func(g *journal.Group) { c.setTerm(g, term+5) })
+			c.start(id, nil)
+		}
+		want = append(want, c.write(7, 10, 10)...)
+		c.create(8)
+		c.write(8, 0, 20) // so that a snapshot has more than there was here
+		c.fetchSnapshot(away, c.leader(1), last)
+		c.start(away, nil)
+		c.serves(away, 7, want)
+		c.awaitComplete(away)
 	})
-	c.overwrite(away, damaged.Place.Segment, damaged.Place.DataOffset()+100)
-	for _, id := range others {
-		c.edit(id, func(g *journal.Group) { c.setTerm(g, term+5) })
-		c.start(id, nil)
-	}
-	want = append(want, c.write(7, 10, 10)...)
-	c.create(8)
-	c.write(8, 0, 20) // so that a snapshot has more than there was here
-	c.fetchSnapshot(away, c.leader(1), last)
-	c.start(away, nil)
-	c.serves(away, 7, want)
-	c.awaitComplete(away)
 }

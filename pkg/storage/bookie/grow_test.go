@@ -172,27 +172,30 @@ func TestGrownGroupHasANormalLease(t *testing.T) {
 // The disk of the only replica has lost an entry. The group gets more replicas all the same, with everything else: that disk may
 // lose more.
 func TestGroupWithALostEntryGrows(t *testing.T) {
-	c := newCluster(t, 1, noTrailingLog)
-	c.create(7)
-	c.create(8)
-	want, other := c.write(7, 0, 20), c.write(8, 0, 20)
-	c.serves("a", 7, want)
-	c.compact("a")
-	c.stop("a")
-	damage(t, c.nodes["a"].disk, "ledger 7, entry 5: ")
-	c.start("a", nil)
-	c.eventually("a knows what is lost", func() bool {
-		c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 5, Confirmed: 19})
-		return c.nodes["a"].Unreadable() != nil
-	})
-	c.join("b")
-	c.join("c")
-	c.eventually("the group has three votes", func() bool { return slices.Equal(c.voters(1), []string{"a", "b", "c"}) })
-	for id := range c.nodes {
-		c.serves(id, 8, other)
-	}
-	c.eventually("its record is settled", func() bool {
-		info := c.record(1)
-		return !info.Changing()
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, noTrailingLog)
+		c.create(7)
+		c.create(8)
+		want, other := c.write(7, 0, 20), c.write(8, 0, 20)
+		c.serves("a", 7, want)
+		c.compact("a")
+		c.stop("a")
+		damage(t, c.nodes["a"].disk, "ledger 7, entry 5: ")
+		c.start("a", nil)
+		c.eventually("a knows what is lost", func() bool {
+			c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 5, Confirmed: 19})
+			return c.nodes["a"].Unreadable() != nil
+		})
+		c.join("b")
+		c.join("c")
+		c.eventually("the group has three votes", func() bool { return slices.Equal(c.voters(1), []string{"a", "b", "c"}) })
+		for id := range c.nodes {
+			c.serves(id, 8, other)
+		}
+		c.eventually("its record is settled", func() bool {
+			info := c.record(1)
+			return !info.Changing()
+		})
 	})
 }

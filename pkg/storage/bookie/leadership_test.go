@@ -24,79 +24,85 @@ import (
 // TestDeadLeaderIsSucceededAtOnce takes the elections by timeout away: only the refused connections are left to tell that
 // a bookie died, in which the metadata group and its own ledger group had their leaders.
 func TestDeadLeaderIsSucceededAtOnce(t *testing.T) {
-	// the first whose log is long enough wins, however slow it is
-	c := newCluster(t, 3, func(o *Options) { o.Raft.Turn = storagetest.Patience / 10 })
-	dead := c.leader(ledger.MetadataGroup)
-	var groups []ledger.GroupID
-	for id, b := range c.nodes {
-		for _, n := range b.raftNodes() {
-			c.eventually("the group has a leader", func() bool { return n.LeaderHint() != "" || n.Leads() })
-			if id == dead {
-				if n.Leads() {
-					groups = append(groups, n.ID)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		// the first whose log is long enough wins, however slow it is
+		c := newCluster(t, 3, func(o *Options) { o.Raft.Turn = storagetest.Patience / 10 })
+		dead := c.leader(ledger.MetadataGroup)
+		var groups []ledger.GroupID
+		for id, b := range c.nodes {
+			for _, n := range b.raftNodes() {
+				c.eventually("the group has a leader", func() bool { return n.LeaderHint() != "" || n.Leads() })
+				if id == dead {
+					if n.Leads() {
+						groups = append(groups, n.ID)
+					}
+					continue
 				}
-				continue
-			}
-			conf := n.Raft.ReloadableConfig()
-			conf.HeartbeatTimeout, conf.ElectionTimeout = time.Hour, time.Hour
-			if err := n.Raft.ReloadConfig(conf); err != nil {
-				t.Fatal(err)
+				conf := n.Raft.ReloadableConfig()
+				conf.HeartbeatTimeout, conf.ElectionTimeout = time.Hour, time.Hour
+				if err := n.Raft.ReloadConfig(conf); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
-	}
-	c.nodes[dead].health.Fail(errors.New("killed"))
-	for _, group := range groups {
-		c.leader(group, dead)
-	}
+		c.nodes[dead].health.Fail(errors.New("killed"))
+		for _, group := range groups {
+			c.leader(group, dead)
+		}
+	})
 }
 
 // The lead is offered twice to a replica that hangs, and the leader loses it meanwhile. When it leads again it takes
 // proposals. The library's own transfer would leave it refusing them for good: its second attempt waits on a channel that
 // nobody reads after the lead is lost.
 func TestFailedHandoverResumesProposals(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) {
-		o.Journal.WriteTimeout, o.Raft.RPCTimeout = storagetest.Patience, storagetest.Patience
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) {
+			o.Journal.WriteTimeout, o.Raft.RPCTimeout = storagetest.Patience, storagetest.Patience
+		})
+		c.fill(1, 7, 1)
+		first := c.leader(1)
+		hung := map[string]string{"a": "b", "b": "c", "c": "a"}[first]
+		hang := c.nodes[hung].fs.HangIf(simdisk.Kinds(simdisk.OpSync))
+		defer hang.Release()
+		c.want(c.execute(1, command(storagetest.Append(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
+		lead := c.leader(1, hung)
+		well := slices.DeleteFunc([]string{"a", "b", "c"}, func(id string) bool { return id == lead || id == hung })[0]
+		g := c.nodes[lead].groups.Get(1)
+		s := newGroupLeader(c.nodes[lead].Bookie, g)
+		for i := range 2 {
+			if err := s.transferTo(t.Context(), hung); err == nil {
+				t.Fatal("a replica that hangs was elected")
+			}
+			if i == 0 { // the first attempt is over
+				c.want(c.execute(1, command(storagetest.Append(7, 1, 2, "2"))), bookiepb.Code_OK, 2)
+			}
+		}
+		header := storagetest.Header(well)
+		term := g.Raft.CurrentTerm()
+		ctx, cancel := context.WithTimeout(t.Context(), storagetest.Patience)
+		defer cancel()
+		if _, err := g.Transport.Serve(ctx, &raft.RequestVoteRequest{
+			RPCHeader: header, Term: term + 1, LeadershipTransfer: true,
+		}, storagetest.Patience); err != nil {
+			t.Fatal(err)
+		}
+		c.eventually("the lead was lost", func() bool { return g.Raft.CurrentTerm() > term })
+		tries := 0
+		c.eventually("it leads again and takes proposals", func() bool {
+			if g.Raft.State() == raft.Leader {
+				return g.IsReady()
+			}
+			tries++
+			if tries%200 == 0 {
+				_ = c.nodes[well].groups.Get(1).Transport.SendTimeoutNow(lead) // as if its timeout were over
+			}
+			return false
+		})
+		c.want(c.executeAt(lead, 1, command(storagetest.Append(7, 1, 3, "3"))), bookiepb.Code_OK, 3)
 	})
-	c.fill(1, 7, 1)
-	first := c.leader(1)
-	hung := map[string]string{"a": "b", "b": "c", "c": "a"}[first]
-	hang := c.nodes[hung].fs.HangIf(simdisk.Kinds(simdisk.OpSync))
-	defer hang.Release()
-	c.want(c.execute(1, command(storagetest.Append(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
-	lead := c.leader(1, hung)
-	well := slices.DeleteFunc([]string{"a", "b", "c"}, func(id string) bool { return id == lead || id == hung })[0]
-	g := c.nodes[lead].groups.Get(1)
-	s := newGroupLeader(c.nodes[lead].Bookie, g)
-	for i := range 2 {
-		if err := s.transferTo(t.Context(), hung); err == nil {
-			t.Fatal("a replica that hangs was elected")
-		}
-		if i == 0 { // the first attempt is over
-			c.want(c.execute(1, command(storagetest.Append(7, 1, 2, "2"))), bookiepb.Code_OK, 2)
-		}
-	}
-	header := storagetest.Header(well)
-	term := g.Raft.CurrentTerm()
-	ctx, cancel := context.WithTimeout(t.Context(), storagetest.Patience)
-	defer cancel()
-	if _, err := g.Transport.Serve(ctx, &raft.RequestVoteRequest{
-		RPCHeader: header, Term: term + 1, LeadershipTransfer: true,
-	}, storagetest.Patience); err != nil {
-		t.Fatal(err)
-	}
-	c.eventually("the lead was lost", func() bool { return g.Raft.CurrentTerm() > term })
-	tries := 0
-	c.eventually("it leads again and takes proposals", func() bool {
-		if g.Raft.State() == raft.Leader {
-			return g.IsReady()
-		}
-		tries++
-		if tries%200 == 0 {
-			_ = c.nodes[well].groups.Get(1).Transport.SendTimeoutNow(lead) // as if its timeout were over
-		}
-		return false
-	})
-	c.want(c.executeAt(lead, 1, command(storagetest.Append(7, 1, 3, "3"))), bookiepb.Code_OK, 3)
 }
 
 // An answer that was long on its way confirms nobody: it was given before the one who gave it elected another leader, which
@@ -176,63 +182,72 @@ func (s *resultStream) SendMsg(m any) error {
 
 // The follower whose turn is first may be a late one. Its campaign then fails, and the other does not wait for its own turn.
 func TestFollowerWithTheLongerLogStandsIn(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.Raft.RefusedAfter, o.LeadAfter = -1, -1 })
-	dead := c.leader(1)
-	others := slices.DeleteFunc(c.nodes[dead].node(1).Voters(), func(id string) bool { return id == dead })
-	short, long := others[0], others[1]
-	c.stop(short)
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
-	if c.leader(1) != dead {
-		dead, long = long, dead
-	}
-	if err := c.nodes[long].node(1).SetElectionTimeout(func() time.Duration { return time.Hour }); err != nil {
-		t.Fatal(err)
-	}
-	c.nodes[dead].health.Fail(errors.New("killed"))
-	c.start(short, nil)
-	c.eventually("the replica runs", func() bool { return c.nodes[short].node(1) != nil })
-	c.nodes[short].node(1).Campaign("", time.Second)
-	if got := c.leader(1, dead); got != long {
-		t.Errorf("%s leads, want %s", got, long)
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) { o.Raft.RefusedAfter, o.LeadAfter = -1, -1 })
+		dead := c.leader(1)
+		others := slices.DeleteFunc(c.nodes[dead].node(1).Voters(), func(id string) bool { return id == dead })
+		short, long := others[0], others[1]
+		c.stop(short)
+		c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+		if c.leader(1) != dead {
+			dead, long = long, dead
+		}
+		if err := c.nodes[long].node(1).SetElectionTimeout(func() time.Duration { return time.Hour }); err != nil {
+			t.Fatal(err)
+		}
+		c.nodes[dead].health.Fail(errors.New("killed"))
+		c.start(short, nil)
+		c.eventually("the replica runs", func() bool { return c.nodes[short].node(1) != nil })
+		c.nodes[short].node(1).Campaign("", time.Second)
+		if got := c.leader(1, dead); got != long {
+			t.Errorf("%s leads, want %s", got, long)
+		}
+	})
 }
 
 // No election timeout fires within a test's patience here.
 func TestStartingReplicaCampaignsOnlyWithoutALeader(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) {
-		o.Raft.PreferredTimeout, o.Raft.FollowerTimeout = 2*storagetest.Patience, 2*storagetest.Patience
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) {
+			o.Raft.PreferredTimeout, o.Raft.FollowerTimeout = 2*storagetest.Patience, 2*storagetest.Patience
+		})
+		c.fill(1, 7, 1)
+		first := c.leader(1)
+		if preferred := c.record(1).Replicas[0]; first != preferred {
+			t.Fatalf("%s leads instead of %s", first, preferred)
+		}
+		c.stop(first) // it hands over
+		next := c.nodes[c.leader(1)].node(1)
+		term := next.Raft.CurrentTerm()
+		c.start(first, nil)
+		c.eventually("it follows", func() bool {
+			n := c.nodes[first].node(1)
+			return n != nil && n.Leader() != ""
+		})
+		if now := next.Raft.CurrentTerm(); now != term || !next.Leads() {
+			t.Errorf("its return has raised the term from %d to %d", term, now)
+		}
 	})
-	c.fill(1, 7, 1)
-	first := c.leader(1)
-	if preferred := c.record(1).Replicas[0]; first != preferred {
-		t.Fatalf("%s leads instead of %s", first, preferred)
-	}
-	c.stop(first) // it hands over
-	next := c.nodes[c.leader(1)].node(1)
-	term := next.Raft.CurrentTerm()
-	c.start(first, nil)
-	c.eventually("it follows", func() bool {
-		n := c.nodes[first].node(1)
-		return n != nil && n.Leader() != ""
-	})
-	if now := next.Raft.CurrentTerm(); now != term || !next.Leads() {
-		t.Errorf("its return has raised the term from %d to %d", term, now)
-	}
 }
 
 func TestStartWithoutThePreferredReplica(t *testing.T) {
-	c := newCluster(t, 3, func(*Options) {})
-	c.fill(1, 7, 1)
-	replicas := c.record(1).Replicas
-	c.stop(replicas[1]) // its log stays shorter, so the votes cannot split
-	c.fill(1, 8, 1)
-	c.stopAll()
-	c.configure(func(o *Options) { o.Raft.FollowerTimeout = 2 * storagetest.Patience })
-	c.start(replicas[1], nil)
-	c.start(replicas[2], nil)
-	if got := c.leader(1); got != replicas[2] {
-		t.Errorf("%s leads without the last entries", got)
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(*Options) {})
+		c.fill(1, 7, 1)
+		replicas := c.record(1).Replicas
+		c.stop(replicas[1]) // its log stays shorter, so the votes cannot split
+		c.fill(1, 8, 1)
+		c.stopAll()
+		c.configure(func(o *Options) { o.Raft.FollowerTimeout = 2 * storagetest.Patience })
+		c.start(replicas[1], nil)
+		c.start(replicas[2], nil)
+		if got := c.leader(1); got != replicas[2] {
+			t.Errorf("%s leads without the last entries", got)
+		}
+	})
 }
 
 // Raft alone would need up to three timeouts of a follower, which are twice those of the preferred leader.

@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/vfs"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/simdisk"
 )
 
@@ -41,30 +42,33 @@ func (c *cluster) forgotten(id string) {
 // A replica is removed while it is repaired with a snapshot of its leader, which takes long. The repair ends before the
 // replica is forgotten: it leaves nothing behind, and opens nothing.
 func TestRemovedWhileItIsRepaired(t *testing.T) {
-	c := newCluster(t, 3, noTrailingLog)
-	c.create(7)
-	want := c.write(7, 0, 5)
-	victim, _ := c.follower()
-	c.serves(victim, 7, want)
-	lead := c.leader(1)
-	gs := c.nodes[victim].groups
-	gs.Confirm = func(ledger.GroupID) error { return nil }
-	slow := c.nodes[lead].fs.HangIf(createsSnapshot)
-	defer slow.Release()
-	old := gs.Get(1)
-	gs.Failed(1, fault.ErrStateDiffers)
-	<-slow.Reached()
-	gs.Leave(1)
-	slow.Release()
-	gs.Wait(t.Context())
-	if gs.Get(1) != nil {
-		t.Error("a replica runs that was removed")
-	}
-	old.Health.Fail(fault.ErrStateDiffers) // somebody reads from it still
-	if err := gs.Cause(1); err != nil {
-		t.Errorf("the next replica is barred by the one before it: %v", err)
-	}
-	c.forgotten(victim)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, noTrailingLog)
+		c.create(7)
+		want := c.write(7, 0, 5)
+		victim, _ := c.follower()
+		c.serves(victim, 7, want)
+		lead := c.leader(1)
+		gs := c.nodes[victim].groups
+		gs.Confirm = func(ledger.GroupID) error { return nil }
+		slow := c.nodes[lead].fs.HangIf(createsSnapshot)
+		defer slow.Release()
+		old := gs.Get(1)
+		gs.Failed(1, fault.ErrStateDiffers)
+		<-slow.Reached()
+		gs.Leave(1)
+		slow.Release()
+		gs.Wait(t.Context())
+		if gs.Get(1) != nil {
+			t.Error("a replica runs that was removed")
+		}
+		old.Health.Fail(fault.ErrStateDiffers) // somebody reads from it still
+		if err := gs.Cause(1); err != nil {
+			t.Errorf("the next replica is barred by the one before it: %v", err)
+		}
+		c.forgotten(victim)
+	})
 }
 
 // newClusterWithLeaver returns a cluster with ledger 7 in compacted records, and a follower that may leave its group.
@@ -79,53 +83,59 @@ func newClusterWithLeaver(t *testing.T) (c *cluster, victim string) {
 
 // A replica is removed while it looks for what it lacks, and its disk is slow: nothing is forgotten before that has ended.
 func TestRemovedWhileItIsFilled(t *testing.T) {
-	c, victim := newClusterWithLeaver(t)
-	gs := c.nodes[victim].groups
-	g := gs.Get(1)
-	slow := c.nodes[victim].fs.HangIf(simdisk.Kinds(simdisk.OpRead))
-	defer slow.Release()
-	g.Backfiller.Signal()
-	<-slow.Reached()
-	left := make(chan struct{})
-	go func() {
-		gs.Leave(1)
-		close(left)
-	}()
-	c.eventually("raft has stopped", func() bool { return g.Raft.State() == raft.Shutdown })
-	looks := 0
-	c.eventually("it is not forgotten for a while", func() bool {
-		looks++
-		return looks > 100 || !grouplog.HasData(g.Store.Group)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, victim := newClusterWithLeaver(t)
+		gs := c.nodes[victim].groups
+		g := gs.Get(1)
+		slow := c.nodes[victim].fs.HangIf(simdisk.Kinds(simdisk.OpRead))
+		defer slow.Release()
+		g.Backfiller.Signal()
+		<-slow.Reached()
+		left := make(chan struct{})
+		go func() {
+			gs.Leave(1)
+			close(left)
+		}()
+		c.eventually("raft has stopped", func() bool { return g.Raft.State() == raft.Shutdown })
+		looks := 0
+		c.eventually("it is not forgotten for a while", func() bool {
+			looks++
+			return looks > 100 || !grouplog.HasData(g.Store.Group)
+		})
+		if !grouplog.HasData(g.Store.Group) {
+			t.Error("a replica is forgotten that is read from")
+		}
+		slow.Release()
+		<-left
+		c.forgotten(victim)
 	})
-	if !grouplog.HasData(g.Store.Group) {
-		t.Error("a replica is forgotten that is read from")
-	}
-	slow.Release()
-	<-left
-	c.forgotten(victim)
 }
 
 // Some read of a replica that moves away hangs. It is forgotten when that ends; those of other groups are forgotten now.
 func TestRemovalBlocksNoOtherGroup(t *testing.T) {
-	c := newCluster(t, 3, patientElections)
-	victim, _ := c.follower()
-	c.join("d")
-	x, hung := c.nodes[victim], make(chan struct{})
-	end := sync.OnceFunc(func() { close(hung) })
-	defer end()
-	x.groups.Get(1).Work.Go(func() { <-hung })
-	c.replaced(1, victim, "d")
-	c.eventually("it serves no more", func() bool { return x.groups.Get(1) == nil })
-	c.replaced(2, victim, "d")
-	c.eventually("another group's replica is forgotten", func() bool {
-		return !x.groups.Has(2) && !grouplog.HasData(x.journal.Group(2))
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, patientElections)
+		victim, _ := c.follower()
+		c.join("d")
+		x, hung := c.nodes[victim], make(chan struct{})
+		end := sync.OnceFunc(func() { close(hung) })
+		defer end()
+		x.groups.Get(1).Work.Go(func() { <-hung })
+		c.replaced(1, victim, "d")
+		c.eventually("it serves no more", func() bool { return x.groups.Get(1) == nil })
+		c.replaced(2, victim, "d")
+		c.eventually("another group's replica is forgotten", func() bool {
+			return !x.groups.Has(2) && !grouplog.HasData(x.journal.Group(2))
+		})
+		if !grouplog.HasData(x.journal.Group(1)) {
+			t.Error("a replica is forgotten that is read from")
+		}
+		end()
+		c.eventually("it is forgotten", func() bool { return !x.groups.Has(1) })
+		c.forgotten(victim)
 	})
-	if !grouplog.HasData(x.journal.Group(1)) {
-		t.Error("a replica is forgotten that is read from")
-	}
-	end()
-	c.eventually("it is forgotten", func() bool { return !x.groups.Has(1) })
-	c.forgotten(victim)
 }
 
 // placedAgain moves a replica away and back while the answer that it has moved away is on its way. It returns when
@@ -153,111 +163,126 @@ func (c *cluster) placedAgain(victim string, id ledger.GroupID) (answer func()) 
 // A replica has moved away, and is placed here again while the answer is on its way that says so. The group's leader finds
 // what is not forgotten yet, and gives it a vote: from then on others count on what it has.
 func TestPlacedAgainWhileItLeaves(t *testing.T) {
-	c := newCluster(t, 3, patientElections)
-	victim, _ := c.follower()
-	c.join("d")
-	c.fill(1, 7, 5)
-	gs, jg, mark := c.nodes[victim].groups, c.nodes[victim].journal.Group(1), []byte("it has voted")
-	answer := c.placedAgain(victim, 1)
-	if err := jg.SetStable(mark, mark); err != nil {
-		t.Fatal(err)
-	}
-	answer()
-	c.eventually("it runs as the record says", func() bool {
-		g := gs.Get(1)
-		return g != nil && slices.Contains(g.Info().Replicas, victim)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, patientElections)
+		victim, _ := c.follower()
+		c.join("d")
+		c.fill(1, 7, 5)
+		gs, jg, mark := c.nodes[victim].groups, c.nodes[victim].journal.Group(1), []byte("it has voted")
+		answer := c.placedAgain(victim, 1)
+		if err := jg.SetStable(mark, mark); err != nil {
+			t.Fatal(err)
+		}
+		answer()
+		c.eventually("it runs as the record says", func() bool {
+			g := gs.Get(1)
+			return g != nil && slices.Contains(g.Info().Replicas, victim)
+		})
+		if _, err := jg.GetStable(mark); err != nil {
+			t.Errorf("a replica with a vote was forgotten: %v", err)
+		}
+		c.holds(victim, 1, 7, 5)
 	})
-	if _, err := jg.GetStable(mark); err != nil {
-		t.Errorf("a replica with a vote was forgotten: %v", err)
-	}
-	c.holds(victim, 1, 7, 5)
 }
 
 // The same of the metadata: who has a vote there again has forgotten neither it nor what it acknowledged since.
 func TestMemberIsAddedAgainWhileItLeaves(t *testing.T) {
-	c := newCluster(t, 3, patientElections)
-	c.join("d")
-	c.memberIDs("d") // there is a record
-	lead := c.leader(ledger.MetadataGroup)
-	victim := map[string]string{"a": "b", "b": "c", "c": "a"}[lead]
-	g := c.nodes[victim].meta()
-	c.placedAgain(victim, ledger.MetadataGroup)()
-	for range 2 { // the second is taken once the first was looked at
-		c.nodes[victim].member.changed <- struct{}{}
-	}
-	if c.nodes[victim].meta() != g {
-		t.Error("a member with a vote was forgotten")
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, patientElections)
+		c.join("d")
+		c.memberIDs("d") // there is a record
+		lead := c.leader(ledger.MetadataGroup)
+		victim := map[string]string{"a": "b", "b": "c", "c": "a"}[lead]
+		g := c.nodes[victim].meta()
+		c.placedAgain(victim, ledger.MetadataGroup)()
+		for range 2 { // the second is taken once the first was looked at
+			c.nodes[victim].member.changed <- struct{}{}
+		}
+		if c.nodes[victim].meta() != g {
+			t.Error("a member with a vote was forgotten")
+		}
+	})
 }
 
 // What could not be forgotten is tried again, though no record changes any more: on a full disk nothing else may give the space
 // back.
 func TestRemovalIsRetried(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) {
-		patientElections(o)
-		o.TrailingLogBytes = -1
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) {
+			patientElections(o)
+			o.TrailingLogBytes = -1
+		})
+		victim, _ := c.follower()
+		x := c.nodes[victim]
+		c.join("d")
+		c.fill(1, 7, 5)
+		c.compact(victim) // there is a snapshot
+		injected := x.fs.FailIf(func(op simdisk.Op) bool {
+			return op.Kind == simdisk.OpRemove && !strings.HasSuffix(op.Name, groupstate.TempSuffix)
+		}, nil)
+		c.replaced(1, victim, "d")
+		c.eventually("it is to be forgotten", func() bool { return isClosed(injected.Reached()) })
+		x.fs.Heal()
+		c.eventually("it is forgotten", func() bool { return !grouplog.HasData(x.journal.Group(1)) && !x.groups.Has(1) })
+		c.forgotten(victim)
 	})
-	victim, _ := c.follower()
-	x := c.nodes[victim]
-	c.join("d")
-	c.fill(1, 7, 5)
-	c.compact(victim) // there is a snapshot
-	injected := x.fs.FailIf(func(op simdisk.Op) bool {
-		return op.Kind == simdisk.OpRemove && !strings.HasSuffix(op.Name, groupstate.TempSuffix)
-	}, nil)
-	c.replaced(1, victim, "d")
-	c.eventually("it is to be forgotten", func() bool { return isClosed(injected.Reached()) })
-	x.fs.Heal()
-	c.eventually("it is forgotten", func() bool { return !grouplog.HasData(x.journal.Group(1)) && !x.groups.Has(1) })
-	c.forgotten(victim)
 }
 
 // A replica moves away while it waits for room to write down a term. It ends, and not the whole bookie.
 func TestRemovedWhileItWaitsForSpace(t *testing.T) {
-	c := newCluster(t, 3, nil)
-	victim, _ := c.follower()
-	x := c.nodes[victim]
-	g := x.groups.Get(1)
-	full := x.fs.FailIf(func(op simdisk.Op) bool {
-		return op.Kind == simdisk.OpWrite && strings.HasSuffix(op.Name, ".seg")
-	}, vfs.ErrNoSpace)
-	c.stop(c.leader(1))
-	<-full.Reached()
-	x.groups.Confirm = func(ledger.GroupID) error { return nil }
-	x.groups.Remove(1)
-	if g.Raft.State() != raft.Shutdown {
-		t.Error("it runs on")
-	}
-	if err := x.health.Err(); err != nil {
-		t.Errorf("the bookie ended: %v", err)
-	}
-	x.fs.Heal()
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		victim, _ := c.follower()
+		x := c.nodes[victim]
+		g := x.groups.Get(1)
+		full := x.fs.FailIf(func(op simdisk.Op) bool {
+			return op.Kind == simdisk.OpWrite && strings.HasSuffix(op.Name, ".seg")
+		}, vfs.ErrNoSpace)
+		c.stop(c.leader(1))
+		<-full.Reached()
+		x.groups.Confirm = func(ledger.GroupID) error { return nil }
+		x.groups.Remove(1)
+		if g.Raft.State() != raft.Shutdown {
+			t.Error("it runs on")
+		}
+		if err := x.health.Err(); err != nil {
+			t.Errorf("the bookie ended: %v", err)
+		}
+		x.fs.Heal()
+	})
 }
 
 // Replicas that have to write when they are opened wait for room on a full disk: one that starts again because its log disagrees
 // with a snapshot, and one of a new group. The bookie goes on.
 func TestOpenedOnAFullDisk(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	c.create(7)
-	x := c.nodes["a"]
-	gs := x.groups
-	if err := gs.Get(1).Snapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	full := x.fs.FailIf(func(op simdisk.Op) bool {
-		return op.Kind == simdisk.OpWrite && strings.HasSuffix(op.Name, ".seg")
-	}, vfs.ErrNoSpace)
-	gs.Failed(1, fault.ErrLogDiverged)
-	<-full.Reached()
-	gs.Ensure(metadata.GroupInfo{ID: 99, Replicas: []string{"a"}})
-	if err := x.health.Err(); err != nil {
-		t.Fatalf("the bookie ended: %v", err)
-	}
-	x.fs.Heal()
-	for _, id := range []ledger.GroupID{1, 99} {
-		c.eventually(fmt.Sprintf("the replica of group %d runs", id), func() bool { return gs.Get(id) != nil || !x.health.OK() })
-	}
-	if err := x.health.Err(); err != nil {
-		t.Errorf("the bookie ended: %v", err)
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		c.create(7)
+		x := c.nodes["a"]
+		gs := x.groups
+		if err := gs.Get(1).Snapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		full := x.fs.FailIf(func(op simdisk.Op) bool {
+			return op.Kind == simdisk.OpWrite && strings.HasSuffix(op.Name, ".seg")
+		}, vfs.ErrNoSpace)
+		gs.Failed(1, fault.ErrLogDiverged)
+		<-full.Reached()
+		gs.Ensure(metadata.GroupInfo{ID: 99, Replicas: []string{"a"}})
+		if err := x.health.Err(); err != nil {
+			t.Fatalf("the bookie ended: %v", err)
+		}
+		x.fs.Heal()
+		for _, id := range []ledger.GroupID{1, 99} {
+			c.eventually(fmt.Sprintf("the replica of group %d runs", id), func() bool { return gs.Get(id) != nil || !x.health.OK() })
+		}
+		if err := x.health.Err(); err != nil {
+			t.Errorf("the bookie ended: %v", err)
+		}
+	})
 }

@@ -100,75 +100,78 @@ func (c *cluster) wantKeys(n int) {
 // replaced. One that comes back has been forgotten, forgets, disturbs nobody, and can be a member again. One that is
 // decommissioned leaves too, though it leads.
 func TestMetadataMembersMove(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) {
-		patientElections(o)
-		o.ReplaceAfter = 2 * time.Second
-	})
-	c.join("d")
-	c.join("e")
-	keys := 0
-	write := func() {
-		for range 5 {
-			c.commit(metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/k/", keys), []byte("v"))))
-			keys++
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) {
+			patientElections(o)
+			o.ReplaceAfter = 2 * time.Second
+		})
+		c.join("d")
+		c.join("e")
+		keys := 0
+		write := func() {
+			for range 5 {
+				c.commit(metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/k/", keys), []byte("v"))))
+				keys++
+			}
 		}
-	}
-	write()
-	storagetest.WantSlice(t, "members at first", sorted(c.memberIDs()), "a", "b", "c")
+		write()
+		storagetest.WantSlice(t, "members at first", sorted(c.memberIDs()), "a", "b", "c")
 
-	first := c.leader(0)
-	c.stop(first)
-	now := c.memberIDs(first)
-	write()
-	second := now[slices.IndexFunc(now, func(id string) bool { return id < "d" })] // of the founders
-	c.stop(second)
-	now = c.memberIDs(first, second)
-	write()
-	c.wantKeys(keys)
-	if !slices.Contains(now, "d") || !slices.Contains(now, "e") {
-		t.Fatalf("members are %v", now)
-	}
-
-	// It looks for a leader among those that it knew, and finds one.
-	c.start(first, storagetest.Listen(t, c.nodes[first].addr))
-	former := c.nodes[first].meta() // nil: it has forgotten already
-	c.ready(first)
-	c.eventually(first+" forgets the metadata", func() bool { return c.nodes[first].meta() == nil })
-	c.eventually(first+" has nothing left of them", func() bool {
-		_, err := os.Stat(filepath.Join(c.dir, first, metagroup.BoltFile))
-		return os.IsNotExist(err)
-	})
-	lead := c.leader(0) // a busy machine may have cost an election meanwhile: what counts is whether it has stood for one
-	if term := c.nodes[lead].meta().Raft.CurrentTerm(); former != nil && former.Raft.CurrentTerm() > term {
-		t.Errorf("a former member has stood for election in term %d, %s leads in term %d", former.Raft.CurrentTerm(), lead, term)
-	}
-	c.restartFresh(first) // it starts without the metadata that it was initialized with
-
-	// Only the one that came back can take the place of the leader.
-	c.order(lead, metadata.BookieMode{Decommission: true})
-	now = c.memberIDs(lead, second)
-	if !slices.Contains(now, first) {
-		t.Fatalf("members are %v, want %s among them", now, first)
-	}
-	write()
-	c.wantKeys(keys)
-	c.eventually("the leader that left has forgotten the metadata", func() bool { return c.nodes[lead].meta() == nil })
-
-	// Everything stops and starts: who is a member now runs, and is found by the others.
-	live := []string{"a", "b", "c", "d", "e"}
-	live = slices.DeleteFunc(live, func(id string) bool { return id == second })
-	c.stopAll()
-	for _, id := range live {
-		c.start(id, storagetest.Listen(t, c.nodes[id].addr))
-	}
-	for _, id := range live {
-		c.ready(id)
-		if got := c.nodes[id].meta() != nil; got != slices.Contains(now, id) {
-			t.Errorf("%s runs the metadata: %t; members are %v", id, got, now)
+		first := c.leader(0)
+		c.stop(first)
+		now := c.memberIDs(first)
+		write()
+		second := now[slices.IndexFunc(now, func(id string) bool { return id < "d" })] // of the founders
+		c.stop(second)
+		now = c.memberIDs(first, second)
+		write()
+		c.wantKeys(keys)
+		if !slices.Contains(now, "d") || !slices.Contains(now, "e") {
+			t.Fatalf("members are %v", now)
 		}
-	}
-	c.wantKeys(keys)
-	write()
+
+		// It looks for a leader among those that it knew, and finds one.
+		c.start(first, nil)
+		former := c.nodes[first].meta() // nil: it has forgotten already
+		c.ready(first)
+		c.eventually(first+" forgets the metadata", func() bool { return c.nodes[first].meta() == nil })
+		c.eventually(first+" has nothing left of them", func() bool {
+			_, err := os.Stat(filepath.Join(c.dir, first, metagroup.BoltFile))
+			return os.IsNotExist(err)
+		})
+		lead := c.leader(0) // a busy machine may have cost an election meanwhile: what counts is whether it has stood for one
+		if term := c.nodes[lead].meta().Raft.CurrentTerm(); former != nil && former.Raft.CurrentTerm() > term {
+			t.Errorf("a former member has stood for election in term %d, %s leads in term %d", former.Raft.CurrentTerm(), lead, term)
+		}
+		c.restartFresh(first) // it starts without the metadata that it was initialized with
+
+		// Only the one that came back can take the place of the leader.
+		c.order(lead, metadata.BookieMode{Decommission: true})
+		now = c.memberIDs(lead, second)
+		if !slices.Contains(now, first) {
+			t.Fatalf("members are %v, want %s among them", now, first)
+		}
+		write()
+		c.wantKeys(keys)
+		c.eventually("the leader that left has forgotten the metadata", func() bool { return c.nodes[lead].meta() == nil })
+
+		// Everything stops and starts: who is a member now runs, and is found by the others.
+		live := []string{"a", "b", "c", "d", "e"}
+		live = slices.DeleteFunc(live, func(id string) bool { return id == second })
+		c.stopAll()
+		for _, id := range live {
+			c.start(id, nil)
+		}
+		for _, id := range live {
+			c.ready(id)
+			if got := c.nodes[id].meta() != nil; got != slices.Contains(now, id) {
+				t.Errorf("%s runs the metadata: %t; members are %v", id, got, now)
+			}
+		}
+		c.wantKeys(keys)
+		write()
+	})
 }
 
 // newcomer is a bookie that is joining the metadata group of three others, for good.
@@ -188,121 +191,139 @@ func newcomer(t *testing.T, change func(*Options)) (*cluster, *testBookie) {
 
 // A newcomer that has no open replica opens one, again and again: it may have failed, and nobody else is chosen meanwhile.
 func TestOpeningOfANewcomerIsTriedAgain(t *testing.T) {
-	c, d := newcomer(t, nil)
-	before := d.member.group.Swap(nil)
-	if err := before.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	c.eventually("d runs a replica again", func() bool { return d.meta() != nil && d.meta() != before })
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, d := newcomer(t, nil)
+		before := d.member.group.Swap(nil)
+		if err := before.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		c.eventually("d runs a replica again", func() bool { return d.meta() != nil && d.meta() != before })
+	})
 }
 
 // Power is lost while a newcomer makes its log, or the log is damaged before anybody counts on it: it begins anew.
 func TestNewcomerWithADamagedLogStarts(t *testing.T) {
-	c, d := newcomer(t, nil)
-	c.stop("d")
-	if err := os.WriteFile(filepath.Join(c.dir, "d", metagroup.BoltFile), make([]byte, 16<<10), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	c.start("d", storagetest.Listen(t, d.addr))
-	if d.meta() == nil {
-		t.Error("it runs no replica")
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, d := newcomer(t, nil)
+		c.stop("d")
+		if err := os.WriteFile(filepath.Join(c.dir, "d", metagroup.BoltFile), make([]byte, 16<<10), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		c.start("d", nil)
+		if d.meta() == nil {
+			t.Error("it runs no replica")
+		}
+	})
 }
 
 // Another process has not let go yet of what a newcomer has, which may have a vote by now. It begins with that later, and not
 // without it.
 func TestNewcomerKeepsWhatItCannotOpenYet(t *testing.T) {
-	c, d := newcomer(t, nil)
-	c.stop("d")
-	other, err := metagroup.OpenBolt(filepath.Join(c.dir, "d"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := other.Set([]byte("acknowledged"), []byte("yes")); err != nil {
-		t.Fatal(err)
-	}
-	c.start("d", storagetest.Listen(t, d.addr))
-	if err := other.Close(); err != nil {
-		t.Fatal(err)
-	}
-	c.eventually("it runs a replica", func() bool { return d.meta() != nil })
-	if b, err := d.meta().Bolt.Get([]byte("acknowledged")); err != nil || string(b) != "yes" {
-		t.Errorf("it has forgotten what it had: %q, %v", b, err)
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, d := newcomer(t, nil)
+		c.stop("d")
+		other, err := metagroup.OpenBolt(filepath.Join(c.dir, "d"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := other.Set([]byte("acknowledged"), []byte("yes")); err != nil {
+			t.Fatal(err)
+		}
+		c.start("d", nil)
+		if err := other.Close(); err != nil {
+			t.Fatal(err)
+		}
+		c.eventually("it runs a replica", func() bool { return d.meta() != nil })
+		if b, err := d.meta().Bolt.Get([]byte("acknowledged")); err != nil || string(b) != "yes" {
+			t.Errorf("it has forgotten what it had: %q, %v", b, err)
+		}
+	})
 }
 
 // A newcomer that was a member before has forgotten its votes and its log. It helps nobody to be elected before it has seen
 // itself become a member again; without that, a member that was dead when it was removed would get its vote.
 func TestNewcomerAbstains(t *testing.T) {
-	c, d := newcomer(t, nil)
-	ask := func(command any) error {
-		ctx, cancel := context.WithTimeout(t.Context(), storagetest.Patience)
-		defer cancel()
-		r, err := d.transport(0).Serve(ctx, command, storagetest.Patience)
-		if v, ok := r.(*raft.RequestVoteResponse); ok && !v.Granted {
-			return fmt.Errorf("refused: %+v", v)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, d := newcomer(t, nil)
+		ask := func(command any) error {
+			ctx, cancel := context.WithTimeout(t.Context(), storagetest.Patience)
+			defer cancel()
+			r, err := d.transport(0).Serve(ctx, command, storagetest.Patience)
+			if v, ok := r.(*raft.RequestVoteResponse); ok && !v.Granted {
+				return fmt.Errorf("refused: %+v", v)
+			}
+			return err
 		}
-		return err
-	}
-	header := storagetest.Header("c")
-	vote := &raft.RequestVoteRequest{RPCHeader: header, Term: 99, LastLogIndex: 5, LastLogTerm: 1}
-	for _, command := range []any{
-		vote, &raft.RequestPreVoteRequest{
-			RPCHeader: header, Term: 99, LastLogIndex: 5, LastLogTerm: 1,
-		}, &raft.TimeoutNowRequest{RPCHeader: header},
-	} {
-		if err := ask(command); err == nil || err.Error() != raftnode.ErrAbstains.Error() {
-			t.Errorf("%T: %v", command, err)
+		header := storagetest.Header("c")
+		vote := &raft.RequestVoteRequest{RPCHeader: header, Term: 99, LastLogIndex: 5, LastLogTerm: 1}
+		for _, command := range []any{
+			vote, &raft.RequestPreVoteRequest{
+				RPCHeader: header, Term: 99, LastLogIndex: 5, LastLogTerm: 1,
+			}, &raft.TimeoutNowRequest{RPCHeader: header},
+		} {
+			if err := ask(command); err == nil || err.Error() != raftnode.ErrAbstains.Error() {
+				t.Errorf("%T: %v", command, err)
+			}
 		}
-	}
-	// After a restart it is what it was.
-	c.stop("d")
-	c.start("d", storagetest.Listen(t, d.addr))
-	c.eventually("d runs a replica again", func() bool { return d.meta() != nil })
-	if err := ask(vote); err == nil || err.Error() != raftnode.ErrAbstains.Error() {
-		t.Errorf("after a restart: %v", err)
-	}
-	if st := d.Status().GetMetadata(); isComplete(st) {
-		t.Errorf("its leader would give it a vote: %v", st)
-	}
-	d.meta().Joined()
-	if err := ask(vote); err != nil {
-		t.Errorf("once it has a say: %v", err)
-	}
+		// After a restart it is what it was.
+		c.stop("d")
+		c.start("d", nil)
+		c.eventually("d runs a replica again", func() bool { return d.meta() != nil })
+		if err := ask(vote); err == nil || err.Error() != raftnode.ErrAbstains.Error() {
+			t.Errorf("after a restart: %v", err)
+		}
+		if st := d.Status().GetMetadata(); isComplete(st) {
+			t.Errorf("its leader would give it a vote: %v", st)
+		}
+		d.meta().Joined()
+		if err := ask(vote); err != nil {
+			t.Errorf("once it has a say: %v", err)
+		}
+	})
 }
 
 // Once it has a say, a newcomer stands for election when the leader is silent, whatever the timeouts of ledger groups are.
 func TestNewcomerStandsForElection(t *testing.T) {
-	_, d := newcomer(t, func(o *Options) {
-		o.Raft.PreferredTimeout, o.Raft.FollowerTimeout = 4*o.Raft.MetadataTimeout, 4*o.Raft.MetadataTimeout
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, d := newcomer(t, func(o *Options) {
+			o.Raft.PreferredTimeout, o.Raft.FollowerTimeout = 4*o.Raft.MetadataTimeout, 4*o.Raft.MetadataTimeout
+		})
+		d.meta().Joined()
+		if got := d.meta().Raft.ReloadableConfig().ElectionTimeout; got != d.opts.Raft.MetadataTimeout {
+			t.Errorf("it waits for %s, want %s", got, d.opts.Raft.MetadataTimeout)
+		}
 	})
-	d.meta().Joined()
-	if got := d.meta().Raft.ReloadableConfig().ElectionTimeout; got != d.opts.Raft.MetadataTimeout {
-		t.Errorf("it waits for %s, want %s", got, d.opts.Raft.MetadataTimeout)
-	}
 }
 
 // A change is not begun when what it leads to would hang on members that do not follow.
 func TestChangeKeepsTheQuorum(t *testing.T) {
-	c := newCluster(t, 3, patientElections)
-	lead := c.leader(0)
-	g := c.nodes[lead].meta()
-	s := c.nodes[lead].member.reconfigurer(g)
-	others := slices.DeleteFunc([]string{"a", "b", "c"}, func(id string) bool { return id == lead })
-	servers := storagetest.Servers("a b c x+")
-	add, remove := placement.Step{Kind: placement.StepPromote, ID: "x"}, placement.Step{Kind: placement.StepRemove, ID: others[0]}
-	// A fourth vote that nobody answers for: 3 of 4 is enough.
-	c.eventually("three of four", func() bool { return s.keepsQuorum(t.Context(), servers, add) == nil })
-	c.stop(others[0])
-	if err := s.keepsQuorum(t.Context(), servers, add); err == nil {
-		t.Error("two of four pass")
-	}
-	if err := s.keepsQuorum(t.Context(), servers, remove); err != nil {
-		t.Errorf("the silent one is to go: %v", err)
-	}
-	if err := s.keepsQuorum(t.Context(), servers, placement.Step{Kind: placement.StepRemove, ID: others[1]}); err == nil {
-		t.Error("the one that is left beside the leader is to go, and that passes")
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, patientElections)
+		lead := c.leader(0)
+		g := c.nodes[lead].meta()
+		s := c.nodes[lead].member.reconfigurer(g)
+		others := slices.DeleteFunc([]string{"a", "b", "c"}, func(id string) bool { return id == lead })
+		servers := storagetest.Servers("a b c x+")
+		add, remove := placement.Step{Kind: placement.StepPromote, ID: "x"}, placement.Step{Kind: placement.StepRemove, ID: others[0]}
+		// A fourth vote that nobody answers for: 3 of 4 is enough.
+		c.eventually("three of four", func() bool { return s.keepsQuorum(t.Context(), servers, add) == nil })
+		c.stop(others[0])
+		if err := s.keepsQuorum(t.Context(), servers, add); err == nil {
+			t.Error("two of four pass")
+		}
+		if err := s.keepsQuorum(t.Context(), servers, remove); err != nil {
+			t.Errorf("the silent one is to go: %v", err)
+		}
+		if err := s.keepsQuorum(t.Context(), servers, placement.Step{Kind: placement.StepRemove, ID: others[1]}); err == nil {
+			t.Error("the one that is left beside the leader is to go, and that passes")
+		}
+	})
 }
 
 // The metadata move from the only member to another one. The first does not remove itself while there are two: should it lose the
@@ -349,17 +370,20 @@ func newMember(t *testing.T) (*simdisk.Inject, string, *member) {
 
 // A leader of the metadata whose disk is full to the end takes nothing any more. Another one leads then, and all goes on.
 func TestFullMetadataLeaderMakesWay(t *testing.T) {
-	c := newCluster(t, 3, patientElections)
-	lead := c.leader(0)
-	b := c.nodes[lead]
-	b.setFree(100 << 10)
-	if !b.reserve.Release() {
-		t.Fatal("there was no reserve")
-	}
-	b.setFree(100 << 10)
-	c.leader(0, lead)
-	c.eventually("the metadata take something", func() bool {
-		return c.commit(metadata.Txn{}.Then(metadata.Put("/k", []byte("v")))).Result.Code == bookiepb.Code_OK
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, patientElections)
+		lead := c.leader(0)
+		b := c.nodes[lead]
+		b.setFree(100 << 10)
+		if !b.reserve.Release() {
+			t.Fatal("there was no reserve")
+		}
+		b.setFree(100 << 10)
+		c.leader(0, lead)
+		c.eventually("the metadata take something", func() bool {
+			return c.commit(metadata.Txn{}.Then(metadata.Put("/k", []byte("v")))).Result.Code == bookiepb.Code_OK
+		})
 	})
 }
 
@@ -413,18 +437,21 @@ func (unwritten) Error() error { return journal.ErrNoSpace }
 // The leader of the metadata cannot write a change of their members, because its disk is full. Its replica starts again, and not
 // the bookie.
 func TestChangeOfMembersThatIsNotWritten(t *testing.T) {
-	c := newCluster(t, 3, nil)
-	lead := c.nodes[c.leader(ledger.MetadataGroup)]
-	was := lead.meta()
-	if err := was.Reconfigure(t.Context(), func() raft.Future { return unwritten{} }); !errors.Is(err, journal.ErrNoSpace) {
-		t.Fatal(err)
-	}
-	c.eventually("its replica runs again", func() bool {
-		now := lead.meta()
-		return now != nil && now != was && now.Health.OK() && !now.Behind()
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		lead := c.nodes[c.leader(ledger.MetadataGroup)]
+		was := lead.meta()
+		if err := was.Reconfigure(t.Context(), func() raft.Future { return unwritten{} }); !errors.Is(err, journal.ErrNoSpace) {
+			t.Fatal(err)
+		}
+		c.eventually("its replica runs again", func() bool {
+			now := lead.meta()
+			return now != nil && now != was && now.Health.OK() && !now.Behind()
+		})
+		if err := lead.health.Err(); err != nil {
+			t.Error(err)
+		}
+		c.ready(lead.id)
 	})
-	if err := lead.health.Err(); err != nil {
-		t.Error(err)
-	}
-	c.ready(lead.id)
 }

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/storage/bookie/fault"
 	"geminga/pkg/storage/bookie/metagroup"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
 )
@@ -126,71 +127,77 @@ func testMetadataService(t *testing.T, c *cluster) {
 }
 
 func TestMetadataSnapshotRestores(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.Raft.SnapshotEvery = 5 })
-	for i := range 20 {
-		c.commit(metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/k/", i), []byte("v"))))
-	}
-	if err := c.nodes["a"].meta().Raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
-	c.commit(metadata.Txn{}.Then(metadata.Put("/k/after", nil)))
-	c.restartFresh("a")
-	list, err := c.metadata("a").List(t.Context(), &bookiepb.ListRequest{Prefix: "/k/"})
-	if err != nil || len(list.Items) != 21 {
-		t.Fatalf("after restart: %d items, %v", len(list.GetItems()), err)
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, func(o *Options) { o.Raft.SnapshotEvery = 5 })
+		for i := range 20 {
+			c.commit(metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/k/", i), []byte("v"))))
+		}
+		if err := c.nodes["a"].meta().Raft.Snapshot().Error(); err != nil {
+			t.Fatal(err)
+		}
+		c.commit(metadata.Txn{}.Then(metadata.Put("/k/after", nil)))
+		c.restartFresh("a")
+		list, err := c.metadata("a").List(t.Context(), &bookiepb.ListRequest{Prefix: "/k/"})
+		if err != nil || len(list.Items) != 21 {
+			t.Fatalf("after restart: %d items, %v", len(list.GetItems()), err)
+		}
+	})
 }
 
 // A member that was away gets a snapshot when the log behind it is compacted, even with entries of its own that nobody
 // else has.
 func TestMetadataMemberCatchesUpBySnapshot(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) {
-		patientElections(o)
-		o.Raft.TrailingLogs = 1
-	})
-	lead := c.leader(0)
-	away := map[string]string{"a": "b", "b": "c", "c": "a"}[lead]
-	c.stop(away)
-	// It comes back with entries of a term that was never elected.
-	bolt, err := metagroup.OpenBolt(c.options(c.nodes[away], nil).MetadataDir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	last, _ := bolt.LastIndex()
-	if err := bolt.StoreLogs(storagetest.Logs(last+1, last+40, 1)); err != nil {
-		t.Fatal(err)
-	}
-	if err := bolt.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 20 {
-		c.commit(metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/k/", i), []byte("v"))))
-	}
-	if err := c.nodes[c.leader(0)].meta().Raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
-	c.start(away, storagetest.Listen(t, c.nodes[away].addr))
-	caughtUp := func() bool {
-		_, rev := c.nodes[away].meta().FSM.Get("")
-		_, want := c.nodes[c.leader(0)].meta().FSM.Get("")
-		return rev == want
-	}
-	// Nearly always the snapshot comes first and disagrees with the log. A call from before the compaction, which was
-	// still waiting for the member, may come before it and cut the log.
-	c.eventually("the member catches up, or notices that its log disagrees", func() bool {
-		return caughtUp() || !c.nodes[away].health.OK()
-	})
-	if err := c.nodes[away].health.Err(); err != nil {
-		if !errors.Is(err, fault.ErrLogDiverged) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) {
+			patientElections(o)
+			o.Raft.TrailingLogs = 1
+		})
+		lead := c.leader(0)
+		away := map[string]string{"a": "b", "b": "c", "c": "a"}[lead]
+		c.stop(away)
+		// It comes back with entries of a term that was never elected.
+		bolt, err := metagroup.OpenBolt(c.options(c.nodes[away], nil).MetadataDir)
+		if err != nil {
 			t.Fatal(err)
 		}
-		c.stop(away) // a supervisor would
-		c.start(away, storagetest.Listen(t, c.nodes[away].addr))
-	}
-	c.eventually("the member catches up", caughtUp)
-	c.commit(metadata.Txn{}.Then(metadata.Put("/k/more", nil)))
-	c.eventually("the member follows", func() bool {
-		it, _ := c.nodes[away].meta().FSM.Get("/k/more")
-		return it.Version != 0
+		last, _ := bolt.LastIndex()
+		if err := bolt.StoreLogs(storagetest.Logs(last+1, last+40, 1)); err != nil {
+			t.Fatal(err)
+		}
+		if err := bolt.Close(); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 20 {
+			c.commit(metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/k/", i), []byte("v"))))
+		}
+		if err := c.nodes[c.leader(0)].meta().Raft.Snapshot().Error(); err != nil {
+			t.Fatal(err)
+		}
+		c.start(away, nil)
+		caughtUp := func() bool {
+			_, rev := c.nodes[away].meta().FSM.Get("")
+			_, want := c.nodes[c.leader(0)].meta().FSM.Get("")
+			return rev == want
+		}
+		// Nearly always the snapshot comes first and disagrees with the log. A call from before the compaction, which was
+		// still waiting for the member, may come before it and cut the log.
+		c.eventually("the member catches up, or notices that its log disagrees", func() bool {
+			return caughtUp() || !c.nodes[away].health.OK()
+		})
+		if err := c.nodes[away].health.Err(); err != nil {
+			if !errors.Is(err, fault.ErrLogDiverged) {
+				t.Fatal(err)
+			}
+			c.stop(away) // a supervisor would
+			c.start(away, nil)
+		}
+		c.eventually("the member catches up", caughtUp)
+		c.commit(metadata.Txn{}.Then(metadata.Put("/k/more", nil)))
+		c.eventually("the member follows", func() bool {
+			it, _ := c.nodes[away].meta().FSM.Get("/k/more")
+			return it.Version != 0
+		})
 	})
 }

@@ -8,21 +8,26 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+
+	"geminga/pkg/testkit/bubble"
 )
 
 // Counters of faults are exported before the first one: an alert on their increase would miss it.
 func TestFaultsAreCountedFromZero(t *testing.T) {
-	reader := metric.NewManualReader()
-	newCluster(t, 1, func(o *Options) { o.MeterProvider = metric.NewMeterProvider(metric.WithReader(reader)) })
-	points := collect(t, reader)
-	for _, name := range []string{
-		"geminga.bookie.scrub.damage", "geminga.bookie.diverged", "geminga.bookie.repairs", "geminga.bookie.compare.differences",
-		"geminga.journal.corrupt", "geminga.journal.refused.no.space",
-	} {
-		if len(points[name]) == 0 {
-			t.Errorf("%s is not exported", name)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		reader := metric.NewManualReader()
+		newCluster(t, 1, func(o *Options) { o.MeterProvider = metric.NewMeterProvider(metric.WithReader(reader)) })
+		points := collect(t, reader)
+		for _, name := range []string{
+			"geminga.bookie.scrub.damage", "geminga.bookie.diverged", "geminga.bookie.repairs", "geminga.bookie.compare.differences",
+			"geminga.journal.corrupt", "geminga.journal.refused.no.space",
+		} {
+			if len(points[name]) == 0 {
+				t.Errorf("%s is not exported", name)
+			}
 		}
-	}
+	})
 }
 
 // collect returns the data points of all integer metrics, by name.

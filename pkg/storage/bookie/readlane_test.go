@@ -13,43 +13,51 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/readlane"
 	"geminga/pkg/sys/clusteruuid"
+	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/testkit/loopback"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
 )
 
-func readOnLane(ctx context.Context, to readlane.Target, req *bookiepb.ReadRequest) error {
-	pool := readlane.NewPool(nil, time.Minute)
+func readOnLane(t *testing.T, to readlane.Target, req *bookiepb.ReadRequest) error {
+	pool := readlane.NewPool(loopback.Of(t).Dial, time.Minute)
 	defer pool.Close()
-	_, err := pool.Read(ctx, to, req, func(*bookiepb.ReadBody) error { return nil })
+	_, err := pool.Read(t.Context(), to, req, func(*bookiepb.ReadBody) error { return nil })
 	return err
 }
 
 func TestLanesRefuseABrokerThatExpectsAnotherBookie(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	a := c.nodes["a"]
-	c.eventually("the cluster has a UUID", func() bool { return a.self.UUID.Get() != "" })
-	for to, served := range map[readlane.Target]bool{
-		{Cluster: "test", UUID: a.self.UUID.Get(), Instance: "a/" + a.self.Instance}: true,
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		a := c.nodes["a"]
+		c.eventually("the cluster has a UUID", func() bool { return a.self.UUID.Get() != "" })
+		for to, served := range map[readlane.Target]bool{
+			{Cluster: "test", UUID: a.self.UUID.Get(), Instance: "a/" + a.self.Instance}: true,
 
-		{Cluster: "other"}:                         false,
-		{Cluster: "test", UUID: clusteruuid.New()}: false,
-		{Cluster: "test", Instance: "a/wiped"}:     false,
-	} {
-		to.Address = a.addr
-		if err := readOnLane(t.Context(), to, &bookiepb.ReadRequest{Group: 1, Ledger: 7, MaxEntries: 1}); (err == nil) != served {
-			t.Errorf("%+v: %v", to, err)
+			{Cluster: "other"}:                         false,
+			{Cluster: "test", UUID: clusteruuid.New()}: false,
+			{Cluster: "test", Instance: "a/wiped"}:     false,
+		} {
+			to.Address = a.addr
+			if err := readOnLane(t, to, &bookiepb.ReadRequest{Group: 1, Ledger: 7, MaxEntries: 1}); (err == nil) != served {
+				t.Errorf("%+v: %v", to, err)
+			}
 		}
-	}
+	})
 }
 
 func TestHungReadOnALaneDoesNotHoldUpClose(t *testing.T) {
-	ended := make(chan error, 1)
-	closeDuringHungRead(t, func(b *testBookie, req *bookiepb.ReadRequest) {
-		go func() { ended <- readOnLane(t.Context(), readlane.Target{Address: b.addr, Cluster: "test"}, req) }()
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		ended := make(chan error, 1)
+		closeDuringHungRead(t, func(b *testBookie, req *bookiepb.ReadRequest) {
+			go func() { ended <- readOnLane(t, readlane.Target{Address: b.addr, Cluster: "test"}, req) }()
+		})
+		if <-ended == nil {
+			t.Error("the read has succeeded")
+		}
 	})
-	if <-ended == nil {
-		t.Error("the read has succeeded")
-	}
 }
 
 // flippingConn damages one byte of what a lane receives.
@@ -78,28 +86,31 @@ func (c *flippingConn) Read(p []byte) (int, error) {
 }
 
 func TestABacklogArrivesWholeWhateverALaneDamages(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	c.create(7)
-	var want []string
-	for i := range ledger.EntryID(20) {
-		want = append(want, strings.Repeat(string(rune('a'+i)), 20_000))
-		command, _, _ := ledger.NextCommand(storagetest.Append(7, 1, i, want[i]))
-		c.want(c.execute(1, command), bookiepb.Code_OK, int64(i))
-	}
-	for _, at := range []int64{0, 19, 24, 28, 31, 35, 100, 30_000, 399_000, 1 << 40} {
-		var received atomic.Int64
-		got := readLedger(t, bookieclient.Options{
-			Bookies: []string{c.nodes["a"].addr}, ConnectTimeout: time.Minute, TryTimeout: time.Minute, CallTimeout: time.Minute,
-			Dial: func(ctx context.Context, address string) (net.Conn, error) {
-				conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
-				return &flippingConn{Conn: conn, at: at, received: &received}, err
-			},
-		}, len(want))
-		storagetest.WantSlice(t, "entries", got, want...)
-		if received.Load() <= min(at, 400_000) {
-			t.Errorf("with damage at %d, lanes have carried only %d bytes", at, received.Load())
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		c.create(7)
+		var want []string
+		for i := range ledger.EntryID(20) {
+			want = append(want, strings.Repeat(string(rune('a'+i)), 20_000))
+			command, _, _ := ledger.NextCommand(storagetest.Append(7, 1, i, want[i]))
+			c.want(c.execute(1, command), bookiepb.Code_OK, int64(i))
 		}
-	}
+		for _, at := range []int64{0, 19, 24, 28, 31, 35, 100, 30_000, 399_000, 1 << 40} {
+			var received atomic.Int64
+			got := readLedger(t, bookieclient.Options{
+				Bookies: []string{c.nodes["a"].addr}, ConnectTimeout: time.Minute, TryTimeout: time.Minute, CallTimeout: time.Minute,
+				Dial: func(ctx context.Context, address string) (net.Conn, error) {
+					conn, err := loopback.Of(t).Dial(ctx, address)
+					return &flippingConn{Conn: conn, at: at, received: &received}, err
+				},
+			}, len(want))
+			storagetest.WantSlice(t, "entries", got, want...)
+			if received.Load() <= min(at, 400_000) {
+				t.Errorf("with damage at %d, lanes have carried only %d bytes", at, received.Load())
+			}
+		}
+	})
 }
 
 func readLedger(t *testing.T, o bookieclient.Options, entries int) (got []string) {

@@ -93,156 +93,171 @@ func (s *sim) put(by, key string, record any) {
 // comes back it holds nothing of the groups that it has left, and can be used again. One that is decommissioned loses its
 // replicas the same way, though it lives.
 func TestReplicasMove(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) {
-		patientElections(o)
-		o.ReplaceAfter = 2 * time.Second
-	})
-	c.join("d")
-	const n = 20
-	for group := ledger.GroupID(1); group <= 3; group++ {
-		c.fill(group, ledger.ID(100+group), n)
-	}
-	gone := c.leader(1)
-	c.stop(gone)
-	for group := ledger.GroupID(1); group <= 3; group++ {
-		c.eventually(fmt.Sprintf("group %d is whole without %s", group, gone), func() bool {
-			info := c.record(group)
-			return len(info.Former) == 0 && !slices.Contains(info.Replicas, gone) && slices.Contains(info.Replicas, "d")
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) {
+			patientElections(o)
+			o.ReplaceAfter = 2 * time.Second
 		})
-		c.holds("d", group, ledger.ID(100+group), n)
-		c.want(c.execute(group, command(storagetest.Append(ledger.ID(100+group), 1, n, fmt.Sprint(n)))), bookiepb.Code_OK, n)
-		if got := c.voters(group); !slices.Equal(got, sorted(c.record(group).Replicas)) {
-			t.Errorf("group %d is recorded with %v, and has the voters %v", group, c.record(group).Replicas, got)
-		}
-	}
-
-	c.startReady(gone)
-	b := c.nodes[gone]
-	c.eventually("what has moved away is forgotten", func() bool {
+		c.join("d")
+		const n = 20
 		for group := ledger.GroupID(1); group <= 3; group++ {
-			if b.groups.Get(group) != nil || grouplog.HasData(b.journal.Group(uint32(group))) {
-				return false
+			c.fill(group, ledger.ID(100+group), n)
+		}
+		gone := c.leader(1)
+		c.stop(gone)
+		for group := ledger.GroupID(1); group <= 3; group++ {
+			c.eventually(fmt.Sprintf("group %d is whole without %s", group, gone), func() bool {
+				info := c.record(group)
+				return len(info.Former) == 0 && !slices.Contains(info.Replicas, gone) && slices.Contains(info.Replicas, "d")
+			})
+			c.holds("d", group, ledger.ID(100+group), n)
+			c.want(c.execute(group, command(storagetest.Append(ledger.ID(100+group), 1, n, fmt.Sprint(n)))), bookiepb.Code_OK, n)
+			if got := c.voters(group); !slices.Equal(got, sorted(c.record(group).Replicas)) {
+				t.Errorf("group %d is recorded with %v, and has the voters %v", group, c.record(group).Replicas, got)
 			}
 		}
-		return true
-	})
 
-	leaver := c.leader(2)
-	c.order(leaver, metadata.BookieMode{Decommission: true})
-	c.eventually(leaver+" has left all groups", func() bool { return len(c.nodes[leaver].groups.All()) == 0 })
-	for group := ledger.GroupID(1); group <= 3; group++ {
-		info := c.record(group)
-		if slices.Contains(info.Members(), leaver) {
-			t.Errorf("%s is in group %d still: %v", leaver, group, info)
+		c.startReady(gone)
+		b := c.nodes[gone]
+		c.eventually("what has moved away is forgotten", func() bool {
+			for group := ledger.GroupID(1); group <= 3; group++ {
+				if b.groups.Get(group) != nil || grouplog.HasData(b.journal.Group(uint32(group))) {
+					return false
+				}
+			}
+			return true
+		})
+
+		leaver := c.leader(2)
+		c.order(leaver, metadata.BookieMode{Decommission: true})
+		c.eventually(leaver+" has left all groups", func() bool { return len(c.nodes[leaver].groups.All()) == 0 })
+		for group := ledger.GroupID(1); group <= 3; group++ {
+			info := c.record(group)
+			if slices.Contains(info.Members(), leaver) {
+				t.Errorf("%s is in group %d still: %v", leaver, group, info)
+			}
+			for _, id := range info.Replicas {
+				c.holds(id, group, ledger.ID(100+group), n+1)
+			}
 		}
-		for _, id := range info.Replicas {
-			c.holds(id, group, ledger.ID(100+group), n+1)
+		if !c.nodes[leaver].Status().Leaving {
+			t.Error("its status does not tell that it is decommissioned")
 		}
-	}
-	if !c.nodes[leaver].Status().Leaving {
-		t.Error("its status does not tell that it is decommissioned")
-	}
+	})
 }
 
 // The disk of a newcomer fills up while it copies a group. Another bookie takes its place, or the one that was to go, and
 // the newcomer forgets what it got.
 func TestFullNewcomerIsReplaced(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) {
-		patientElections(o)
-		smallMarks(o)
-		o.SnapshotLogBytes, o.TrailingLogBytes = 2<<20, 1<<20
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) {
+			patientElections(o)
+			smallMarks(o)
+			o.SnapshotLogBytes, o.TrailingLogBytes = 2<<20, 1<<20
+		})
+		c.create(7)
+		big := strings.Repeat("x", 256<<10)
+		for i := range ledger.EntryID(64) {
+			c.want(c.execute(1, command(storagetest.Append(7, 1, i, big))), bookiepb.Code_OK, int64(i))
+		}
+		out, _ := c.follower()
+		c.join("d")
+		c.nodes["d"].setFree(12 << 20)
+		c.join("e")
+		c.replaced(1, out, "d")
+		c.eventually("the group is whole elsewhere", func() bool {
+			info := c.record(1)
+			return len(info.Former) == 0 && !slices.Contains(info.Replicas, "d")
+		})
+		c.eventually("d has forgotten it", func() bool { return !grouplog.HasData(c.nodes["d"].journal.Group(1)) })
 	})
-	c.create(7)
-	big := strings.Repeat("x", 256<<10)
-	for i := range ledger.EntryID(64) {
-		c.want(c.execute(1, command(storagetest.Append(7, 1, i, big))), bookiepb.Code_OK, int64(i))
-	}
-	out, _ := c.follower()
-	c.join("d")
-	c.nodes["d"].setFree(12 << 20)
-	c.join("e")
-	c.replaced(1, out, "d")
-	c.eventually("the group is whole elsewhere", func() bool {
-		info := c.record(1)
-		return len(info.Former) == 0 && !slices.Contains(info.Replicas, "d")
-	})
-	c.eventually("d has forgotten it", func() bool { return !grouplog.HasData(c.nodes["d"].journal.Group(1)) })
 }
 
 // A newcomer that has nothing yet gets no vote, however little there is: should it never get that, the group could commit
 // nothing.
 func TestEmptyNewcomerGetsNoVote(t *testing.T) {
-	c := newCluster(t, 1, noTrailingLog)
-	c.fill(1, 7, 5)
-	c.compact("a")
-	c.join("b")
-	injected := c.nodes["b"].fs.FailIf(createsSnapshot, nil)
-	c.replaced(1, "a", "b")
-	<-injected.Reached()
-	s := newGroupLeader(c.nodes["a"].Bookie, c.nodes["a"].groups.Get(1))
-	if err := s.caughtUp(t.Context(), "b"); !errors.Is(err, errNotYet) {
-		t.Errorf("it has caught up: %v", err)
-	}
-	c.want(c.execute(1, command(storagetest.Append(7, 1, 5, "5"))), bookiepb.Code_OK, 5)
-	c.nodes["b"].fs.Heal()
-	c.eventually("b has it alone", func() bool { return len(c.record(1).Former) == 0 })
-	c.holds("b", 1, 7, 6)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, noTrailingLog)
+		c.fill(1, 7, 5)
+		c.compact("a")
+		c.join("b")
+		injected := c.nodes["b"].fs.FailIf(createsSnapshot, nil)
+		c.replaced(1, "a", "b")
+		<-injected.Reached()
+		s := newGroupLeader(c.nodes["a"].Bookie, c.nodes["a"].groups.Get(1))
+		if err := s.caughtUp(t.Context(), "b"); !errors.Is(err, errNotYet) {
+			t.Errorf("it has caught up: %v", err)
+		}
+		c.want(c.execute(1, command(storagetest.Append(7, 1, 5, "5"))), bookiepb.Code_OK, 5)
+		c.nodes["b"].fs.Heal()
+		c.eventually("b has it alone", func() bool { return len(c.record(1).Former) == 0 })
+		c.holds("b", 1, 7, 6)
+	})
 }
 
 // While writers go on, the log of some replica is always a moment behind. A move that is over waits that moment: it would never
 // be settled before they stop.
 func TestMoveIsSettledUnderLoad(t *testing.T) {
-	c := newCluster(t, 3, patientElections)
-	c.fill(1, 7, 1)
-	for id := range c.nodes {
-		c.awaitComplete(id)
-	}
-	lead := c.nodes[c.leader(1)]
-	id, _ := c.follower()
-	slow := c.nodes[id].fs.HangIf(simdisk.Kinds(simdisk.OpWrite))
-	defer slow.Release()
-	c.want(c.execute(1, command(storagetest.Append(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
-	<-slow.Reached()
-	info, done := c.record(1), make(chan error, 1)
-	go func() { done <- newGroupLeader(lead.Bookie, lead.groups.Get(1)).allComplete(t.Context(), &info) }()
-	looks := 0
-	c.eventually("it waits for a while", func() bool {
-		looks++
-		return looks > 10 || len(done) > 0
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, patientElections)
+		c.fill(1, 7, 1)
+		for id := range c.nodes {
+			c.awaitComplete(id)
+		}
+		lead := c.nodes[c.leader(1)]
+		id, _ := c.follower()
+		slow := c.nodes[id].fs.HangIf(simdisk.Kinds(simdisk.OpWrite))
+		defer slow.Release()
+		c.want(c.execute(1, command(storagetest.Append(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
+		<-slow.Reached()
+		info, done := c.record(1), make(chan error, 1)
+		go func() { done <- newGroupLeader(lead.Bookie, lead.groups.Get(1)).allComplete(t.Context(), &info) }()
+		looks := 0
+		c.eventually("it waits for a while", func() bool {
+			looks++
+			return looks > 10 || len(done) > 0
+		})
+		slow.Release()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
 	})
-	slow.Release()
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
 }
 
 // A leader whose disk is full cannot write that a replica is removed. It must not go by that: what it changes next would be two
 // votes at once, and the group might have two majorities.
 func TestChangeThatIsNotWritten(t *testing.T) {
-	c := newCluster(t, 3, patientElections)
-	c.fill(1, 7, 1)
-	lead := c.nodes[c.leader(1)]
-	out, _ := c.follower()
-	g := lead.groups.Get(1)
-	lead.fs.FailIf(simdisk.Kinds(simdisk.OpWrite), vfs.ErrNoSpace)
-	err := newGroupLeader(lead.Bookie, g).change(t.Context(), placement.Step{Kind: placement.StepRemove, ID: out})
-	lead.fs.Heal()
-	if !errors.Is(err, journal.ErrNoSpace) {
-		t.Fatalf("on a full disk: %v", err)
-	}
-	_, _ = g.Await(t.Context(), func() error { return g.Raft.VerifyLeader().Error() }) // its main loop has gone on
-	if votes := g.Voters(); g.Health.OK() && len(votes) != 3 {
-		t.Errorf("it goes by the votes of %v", votes)
-	}
-	c.eventually("it runs again", func() bool {
-		now := lead.groups.Get(1)
-		return now != nil && now.Health.OK()
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, patientElections)
+		c.fill(1, 7, 1)
+		lead := c.nodes[c.leader(1)]
+		out, _ := c.follower()
+		g := lead.groups.Get(1)
+		lead.fs.FailIf(simdisk.Kinds(simdisk.OpWrite), vfs.ErrNoSpace)
+		err := newGroupLeader(lead.Bookie, g).change(t.Context(), placement.Step{Kind: placement.StepRemove, ID: out})
+		lead.fs.Heal()
+		if !errors.Is(err, journal.ErrNoSpace) {
+			t.Fatalf("on a full disk: %v", err)
+		}
+		_, _ = g.Await(t.Context(), func() error { return g.Raft.VerifyLeader().Error() }) // its main loop has gone on
+		if votes := g.Voters(); g.Health.OK() && len(votes) != 3 {
+			t.Errorf("it goes by the votes of %v", votes)
+		}
+		c.eventually("it runs again", func() bool {
+			now := lead.groups.Get(1)
+			return now != nil && now.Health.OK()
+		})
+		c.want(c.execute(1, command(storagetest.Append(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
+		if votes := lead.groups.Get(1).Voters(); len(votes) != 3 {
+			t.Errorf("it has the votes of %v", votes)
+		}
+		c.holds(lead.id, 1, 7, 2)
 	})
-	c.want(c.execute(1, command(storagetest.Append(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
-	if votes := lead.groups.Get(1).Voters(); len(votes) != 3 {
-		t.Errorf("it has the votes of %v", votes)
-	}
-	c.holds(lead.id, 1, 7, 2)
 }
 
 func (c *cluster) voters(group ledger.GroupID) []string {
@@ -257,31 +272,34 @@ func except(ids []string, drop ...string) []string {
 
 // The preferred replica gets the lead back after it was away, and an append that comes meanwhile is not lost.
 func TestLeadGoesBack(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) {
-		patientElections(o)
-		o.LeadAfter = 100 * time.Millisecond
-	})
-	for group := ledger.GroupID(1); group <= 3; group++ {
-		c.fill(group, ledger.ID(100+group), 1)
-	}
-	first := c.record(1).Replicas[0]
-	c.stop(first)
-	c.leader(1, first)
-	c.start(first, storagetest.Listen(t, c.nodes[first].addr))
-	i := int64(0)
-	c.eventually("the preferred replica leads again", func() bool {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) {
+			patientElections(o)
+			o.LeadAfter = 100 * time.Millisecond
+		})
+		for group := ledger.GroupID(1); group <= 3; group++ {
+			c.fill(group, ledger.ID(100+group), 1)
+		}
+		first := c.record(1).Replicas[0]
+		c.stop(first)
+		c.leader(1, first)
+		c.start(first, nil)
+		i := int64(0)
+		c.eventually("the preferred replica leads again", func() bool {
+			i++
+			c.want(c.execute(1, command(storagetest.Append(101, 1, ledger.EntryID(i), fmt.Sprint(i)))), bookiepb.Code_OK, i)
+			return c.nodes[first].groups.Get(1) != nil && c.nodes[first].groups.Get(1).IsReady()
+		})
+		c.holds(first, 1, 101, int(i)+1)
+
+		// It gives the lead to another one when it is to take no entries.
+		c.order(first, metadata.BookieMode{ReadOnly: true})
+		c.leader(1, first)
+		c.eventually("it knows of its successor", func() bool { return !c.nodes[first].groups.Get(1).Leads() })
 		i++
 		c.want(c.execute(1, command(storagetest.Append(101, 1, ledger.EntryID(i), fmt.Sprint(i)))), bookiepb.Code_OK, i)
-		return c.nodes[first].groups.Get(1) != nil && c.nodes[first].groups.Get(1).IsReady()
 	})
-	c.holds(first, 1, 101, int(i)+1)
-
-	// It gives the lead to another one when it is to take no entries.
-	c.order(first, metadata.BookieMode{ReadOnly: true})
-	c.leader(1, first)
-	c.eventually("it knows of its successor", func() bool { return !c.nodes[first].groups.Get(1).Leads() })
-	i++
-	c.want(c.execute(1, command(storagetest.Append(101, 1, ledger.EntryID(i), fmt.Sprint(i)))), bookiepb.Code_OK, i)
 }
 
 // newImpatientSim is a cluster of five in which a bookie that is silent, or comes no further, is replaced after ten seconds.

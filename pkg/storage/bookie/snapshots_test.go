@@ -9,6 +9,7 @@ import (
 	"geminga/pkg/storage/bookie/groupstate"
 	"geminga/pkg/storage/bookie/offline"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
 )
@@ -88,65 +89,71 @@ func (c *cluster) compact(id string) {
 
 // What left the log is read as before: while the bookie runs, after it starts again from its snapshot, and offline.
 func TestCompactedEntriesAreServed(t *testing.T) {
-	c := newCluster(t, 1, noTrailingLog)
-	c.create(7)
-	want := c.write(7, 0, 60)
-	c.compact("a")
-	want = append(want, c.write(7, 60, 20)...)
-	c.serves("a", 7, want)
-	state, _ := c.nodes["a"].groups.Get(1).FSM.State(7)
-	c.stop("a")
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, noTrailingLog)
+		c.create(7)
+		want := c.write(7, 0, 60)
+		c.compact("a")
+		want = append(want, c.write(7, 60, 20)...)
+		c.serves("a", 7, want)
+		state, _ := c.nodes["a"].groups.Get(1).FSM.State(7)
+		c.stop("a")
 
-	d := c.offline(t, "a")
-	all, _, err := d.Ledgers(t.Context())
-	if err != nil || len(all) != 1 || all[0].State != state || all[0].Applied.Err != nil {
-		t.Errorf("offline: %+v, %v", all, err)
-	}
-	n := 0
-	_, err = d.Dump(t.Context(), offline.DumpRange{Ledger: 7, Last: 1 << 40}, func(e *offline.DumpedEntry) error {
-		if e.Err != nil || string(e.Payload) != want[e.Entry] {
-			t.Errorf("offline: entry %d: %v", e.Entry, e.Err)
+		d := c.offline(t, "a")
+		all, _, err := d.Ledgers(t.Context())
+		if err != nil || len(all) != 1 || all[0].State != state || all[0].Applied.Err != nil {
+			t.Errorf("offline: %+v, %v", all, err)
 		}
-		n++
-		return nil
-	})
-	r, verr := d.Verify(t.Context())
-	if err != nil || verr != nil || n != len(want) || !r.Clean || r.GroupSnapshots != groupstate.SnapshotKept {
-		t.Errorf("offline: %d entries, %+v, %v, %v", n, r, err, verr)
-	}
-	if err := d.Close(); err != nil {
-		t.Error(err)
-	}
+		n := 0
+		_, err = d.Dump(t.Context(), offline.DumpRange{Ledger: 7, Last: 1 << 40}, func(e *offline.DumpedEntry) error {
+			if e.Err != nil || string(e.Payload) != want[e.Entry] {
+				t.Errorf("offline: entry %d: %v", e.Entry, e.Err)
+			}
+			n++
+			return nil
+		})
+		r, verr := d.Verify(t.Context())
+		if err != nil || verr != nil || n != len(want) || !r.Clean || r.GroupSnapshots != groupstate.SnapshotKept {
+			t.Errorf("offline: %d entries, %+v, %v, %v", n, r, err, verr)
+		}
+		if err := d.Close(); err != nil {
+			t.Error(err)
+		}
 
-	c.startReady("a")
-	c.serves("a", 7, want)
-	g := c.nodes["a"].groups.Get(1)
-	if got := g.FSM.Applies(); got > 30 {
-		t.Errorf("%d proposals were replayed, though a snapshot covers most", got)
-	}
-	c.serves("a", 7, append(want, c.write(7, 80, 5)...))
+		c.startReady("a")
+		c.serves("a", 7, want)
+		g := c.nodes["a"].groups.Get(1)
+		if got := g.FSM.Applies(); got > 30 {
+			t.Errorf("%d proposals were replayed, though a snapshot covers most", got)
+		}
+		c.serves("a", 7, append(want, c.write(7, 80, 5)...))
+	})
 }
 
 // A bookie was away for so long that it comes back by a snapshot, and what the others have of an old entry is damaged. The
 // entry is in the log of the one that was away: it is not given up for the snapshot.
 func TestOldLogOutlivesAnInstalledSnapshot(t *testing.T) {
-	c := newCluster(t, 3, noTrailingLog)
-	c.create(7)
-	want := c.write(7, 0, 20)
-	away, others := c.follower()
-	c.serves(away, 7, want)
-	c.snapshot(away) // its first: the log stays
-	c.stop(away)
-	want = append(want, c.write(7, 20, 20)...)
-	c.replicated(others, 7, want)
-	c.stopAll()
-	for _, id := range others {
-		damage(t, c.nodes[id].disk, "ledger 7, entry 5: ")
-		c.start(id, nil)
-	}
-	want = append(want, c.write(7, 40, 1)...)
-	c.start(away, nil)
-	for id := range c.nodes {
-		c.serves(id, 7, want)
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, noTrailingLog)
+		c.create(7)
+		want := c.write(7, 0, 20)
+		away, others := c.follower()
+		c.serves(away, 7, want)
+		c.snapshot(away) // its first: the log stays
+		c.stop(away)
+		want = append(want, c.write(7, 20, 20)...)
+		c.replicated(others, 7, want)
+		c.stopAll()
+		for _, id := range others {
+			damage(t, c.nodes[id].disk, "ledger 7, entry 5: ")
+			c.start(id, nil)
+		}
+		want = append(want, c.write(7, 40, 1)...)
+		c.start(away, nil)
+		for id := range c.nodes {
+			c.serves(id, 7, want)
+		}
+	})
 }

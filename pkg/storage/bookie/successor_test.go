@@ -47,6 +47,7 @@ func (c *cluster) replace(t *testing.T, o FirstStartOptions) {
 }
 
 func TestALostDirectoryIsReplacedTwice(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, nil)
 	twin := c.emptyInPlaceOf("a")
 	twin.ListenAddress = "127.0.0.1:0"
@@ -56,6 +57,7 @@ func TestALostDirectoryIsReplacedTwice(t *testing.T) {
 }
 
 func TestTheOnlyCopyIsNotGivenUp(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, func(o *Options) { o.ReplicationFactor = 1 })
 	c.stop("a")
 	c.leader(ledger.MetadataGroup)
@@ -66,6 +68,7 @@ func TestTheOnlyCopyIsNotGivenUp(t *testing.T) {
 }
 
 func TestWitnessesKeepALoneFounderFromFoundingAgain(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1, nil)
 	c.join("b")
 	c.join("c")

@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"math/rand"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/bubble"
 	"geminga/rpc/bookiepb"
 )
 
@@ -169,17 +172,19 @@ func (a *author) awaitReleased(t *testing.T) {
 
 func TestOnlySingleEntriesMakeLargeCommands(t *testing.T) {
 	t.Parallel()
-	f := newFakeCluster(t, 1, 1)
-	f.setHooks(hooks{append: func(_ *fakeBookie, _ *fakeGroup, c *ledger.Command) act {
-		if c.Count > 1 && len(c.Body) > ledger.FramedLen(commandBytes) {
-			t.Errorf("%d entries in a command of %d bytes", c.Count, len(c.Body))
-		}
-		return doIt
-	}})
-	a, w := f.author(ledger.Ref{ID: 1, Group: 1}), newWaitLog(t, f)
-	a.append(patientClient(t, f), w, 10, 2*commandBytes, 10, commandBytes/2, commandBytes/2, commandBytes/2, 10)
-	w.awaitLast(a.ref, 6)
-	f.check(t, a)
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, 1)
+		f.setHooks(hooks{append: func(_ *fakeBookie, _ *fakeGroup, c *ledger.Command) act {
+			if c.Count > 1 && len(c.Body) > ledger.FramedLen(commandBytes) {
+				t.Errorf("%d entries in a command of %d bytes", c.Count, len(c.Body))
+			}
+			return doIt
+		}})
+		a, w := f.author(ledger.Ref{ID: 1, Group: 1}), newWaitLog(t, f)
+		a.append(patientClient(t, f), w, 10, 2*commandBytes, 10, commandBytes/2, commandBytes/2, commandBytes/2, 10)
+		w.awaitLast(a.ref, 6)
+		f.check(t, a)
+	})
 }
 
 // TestAckedPrefixIsWhatTheMachineHolds: whatever happens to streams, leaders and answers, every entry is stored once, in
@@ -188,7 +193,7 @@ func TestAckedPrefixIsWhatTheMachineHolds(t *testing.T) {
 	t.Parallel()
 	faults := []act{loseAck, breakOff, sayUnknown, applyUnknown, overload, moveLeader, hideLeader, late, swallow}
 	for seed := range int64(4) {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+		bubble.Run(t, fmt.Sprint("seed=", seed), func(t *testing.T) {
 			f := newFakeCluster(t, 3, 1, 2)
 			var mu sync.Mutex
 			rng := rand.New(rand.NewSource(seed))
@@ -262,7 +267,7 @@ func TestLedgerLost(t *testing.T) {
 		"closed":  {func(f *fakeCluster, r ledger.Ref) { f.must(r, ledger.Command{Op: ledger.OpClose, Last: 2}) }, ledger.ErrClosed},
 		"deleted": {func(f *fakeCluster, r ledger.Ref) { f.must(r, ledger.Command{Op: ledger.OpDelete}) }, ledger.ErrNoLedger},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			f := newFakeCluster(t, 2, 1)
 			c := f.client(t, nil)
 			w := newWaitLog(t, f)
@@ -301,178 +306,192 @@ func (ignore) Appended(ledger.Ref, ledger.EntryID, error) {}
 
 // TestNotNext: a first append that cannot be next is refused for good, after a few looks.
 func TestNotNext(t *testing.T) {
-	f := newFakeCluster(t, 1, 1)
-	c := f.client(t, nil)
-	w := newWaitLog(t, f)
-	a := f.author(ledger.Ref{ID: 1, Group: 1})
-	a.append(c, w, 1, 1)
-	w.awaitLast(a.ref, 1)
-	lw := &lossLog{lost: make(chan error, 4)}
-	c.Append(a.ref, testEpoch, 5, []ledger.Payload{{Data: []byte("x")}}, lw)
-	if err := <-lw.lost; !errors.Is(err, ledger.ErrNotNext) {
-		t.Fatal(err)
-	}
-	c.Append(a.ref, testEpoch, 1, []ledger.Payload{{Data: []byte("x")}, {Data: []byte("y")}}, lw) // overlaps
-	if err := <-lw.lost; !errors.Is(err, ledger.ErrNotNext) {
-		t.Fatal(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, 1)
+		c := f.client(t, nil)
+		w := newWaitLog(t, f)
+		a := f.author(ledger.Ref{ID: 1, Group: 1})
+		a.append(c, w, 1, 1)
+		w.awaitLast(a.ref, 1)
+		lw := &lossLog{lost: make(chan error, 4)}
+		c.Append(a.ref, testEpoch, 5, []ledger.Payload{{Data: []byte("x")}}, lw)
+		if err := <-lw.lost; !errors.Is(err, ledger.ErrNotNext) {
+			t.Fatal(err)
+		}
+		c.Append(a.ref, testEpoch, 1, []ledger.Payload{{Data: []byte("x")}, {Data: []byte("y")}}, lw) // overlaps
+		if err := <-lw.lost; !errors.Is(err, ledger.ErrNotNext) {
+			t.Fatal(err)
+		}
+	})
 }
 
 // TestBadRequestHitsOnlyItsLedger: a bookie that refuses a whole message for one command costs only that ledger.
 func TestBadRequestHitsOnlyItsLedger(t *testing.T) {
-	f := newFakeCluster(t, 1, 1)
-	c := f.client(t, nil)
-	w := newWaitLog(t, f)
-	good, bad := f.author(ledger.Ref{ID: 1, Group: 1}), f.author(ledger.Ref{ID: 2, Group: 1})
-	f.setHooks(hooks{append: func(_ *fakeBookie, _ *fakeGroup, cmd *ledger.Command) act {
-		if cmd.Ledger == bad.ref.ID {
-			return badRequest
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, 1)
+		c := f.client(t, nil)
+		w := newWaitLog(t, f)
+		good, bad := f.author(ledger.Ref{ID: 1, Group: 1}), f.author(ledger.Ref{ID: 2, Group: 1})
+		f.setHooks(hooks{append: func(_ *fakeBookie, _ *fakeGroup, cmd *ledger.Command) act {
+			if cmd.Ledger == bad.ref.ID {
+				return badRequest
+			}
+			return doIt
+		}})
+		f.setLeader(f.groups[1], -1) // let the commands gather into one message
+		for range 20 {
+			good.append(c, w, 10)
+			bad.append(c, w, 10)
 		}
-		return doIt
-	}})
-	f.setLeader(f.groups[1], -1) // let the commands gather into one message
-	for range 20 {
-		good.append(c, w, 10)
-		bad.append(c, w, 10)
-	}
-	f.setLeader(f.groups[1], 0)
-	w.awaitError(bad.ref, ledger.ErrBadCommand)
-	w.awaitLast(good.ref, 19)
-	f.check(t, good)
-	bad.awaitReleased(t)
+		f.setLeader(f.groups[1], 0)
+		w.awaitError(bad.ref, ledger.ErrBadCommand)
+		w.awaitLast(good.ref, 19)
+		f.check(t, good)
+		bad.awaitReleased(t)
+	})
 }
 
 // TestAbandon: nothing is told afterwards, the payloads are free, the group goes on for others.
 func TestAbandon(t *testing.T) {
-	f := newFakeCluster(t, 1, 1)
-	c := f.client(t, nil)
-	w := newWaitLog(t, f)
-	a, b := f.author(ledger.Ref{ID: 1, Group: 1}), f.author(ledger.Ref{ID: 2, Group: 1})
-	held := make(chan struct{})
-	f.setHooks(hooks{append: func(_ *fakeBookie, _ *fakeGroup, cmd *ledger.Command) act {
-		if cmd.Ledger == a.ref.ID {
-			<-held
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, 1)
+		c := f.client(t, nil)
+		w := newWaitLog(t, f)
+		a, b := f.author(ledger.Ref{ID: 1, Group: 1}), f.author(ledger.Ref{ID: 2, Group: 1})
+		held := make(chan struct{})
+		f.setHooks(hooks{append: func(_ *fakeBookie, _ *fakeGroup, cmd *ledger.Command) act {
+			if cmd.Ledger == a.ref.ID {
+				<-held
+			}
+			return doIt
+		}})
+		for range 50 {
+			a.append(c, w, 10, 6000)
 		}
-		return doIt
-	}})
-	for range 50 {
-		a.append(c, w, 10, 6000)
-	}
-	c.Abandon(a.ref)
-	close(held)
-	b.append(c, w, 10, 10)
-	w.awaitLast(b.ref, 1)
-	if last, err := w.get(a.ref); last != ledger.NoEntry || err != nil {
-		t.Fatalf("told %d, %v", last, err)
-	}
-	a.awaitReleased(t)
-	c.Abandon(ledger.Ref{ID: 99, Group: 9}) // unknown: nothing happens
+		c.Abandon(a.ref)
+		close(held)
+		b.append(c, w, 10, 10)
+		w.awaitLast(b.ref, 1)
+		if last, err := w.get(a.ref); last != ledger.NoEntry || err != nil {
+			t.Fatalf("told %d, %v", last, err)
+		}
+		a.awaitReleased(t)
+		c.Abandon(ledger.Ref{ID: 99, Group: 9}) // unknown: nothing happens
+	})
 }
 
 // TestAllLedgersOfAGroupAreAbandoned: when a group stalls, all topics leave it at the same moment, and none of them may
 // wait for the others: those are many.
 func TestAllLedgersOfAGroupAreAbandoned(t *testing.T) {
-	const ledgers = 40_000
-	f := newFakeCluster(t, 1, 1)
-	f.bookies[0].stop()
-	c := f.client(t, nil)
-	ref := func(i int) ledger.Ref { return ledger.Ref{ID: ledger.ID(i + 1), Group: 1} }
-	began := time.Now()
-	for i := range ledgers {
-		c.Append(ref(i), testEpoch, 0, []ledger.Payload{{Data: []byte("x")}}, ignore{})
-	}
-	patience := 2*time.Second + 10*time.Since(began) // it follows the speed of the machine, and of the race detector
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	bubble.Test(t, func(t *testing.T) {
+		const ledgers = 100
+		f := newFakeCluster(t, 1, 1)
+		f.bookies[0].stop()
+		c := f.client(t, nil)
+		ref := func(i int) ledger.Ref { return ledger.Ref{ID: ledger.ID(i + 1), Group: 1} }
+		for i := range ledgers {
+			c.Append(ref(i), testEpoch, 0, []ledger.Payload{{Data: []byte("x")}}, ignore{})
+		}
+		synctest.Wait()
+		s := c.streams.get(1)
+		s.mu.Lock()
+		queued := slices.Clone(s.queue.all())
+		clear(s.queue.all()) // an Abandon that scans the queue crashes; the sender sleeps until time moves on
+		s.mu.Unlock()
 		for i := range ledgers {
 			c.Abandon(ref(i))
 		}
-	}()
-	select {
-	case <-done:
-	case <-time.After(patience):
-		t.Error("they are still being abandoned")
-		<-done
-	}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.queue.replace(queued)
+		if len(queued) != ledgers || slices.ContainsFunc(queued, func(cmd *command) bool { return !cmd.dead }) {
+			t.Errorf("%d of %d commands were queued, or some are not abandoned", len(queued), ledgers)
+		}
+	})
 }
 
 // TestAbandonWhileSending: payloads are poisoned when released, and the bookie checks every checksum, so a command whose
 // payloads are given back while it is being encoded shows.
 func TestAbandonWhileSending(t *testing.T) {
-	f := newFakeCluster(t, 1, 1)
-	c := f.client(t, func(o *Options) { o.MaxBatchBytes = 64 << 10 })
-	steady := f.author(ledger.Ref{ID: 1, Group: 1})
-	w := newWaitLog(t, f)
-	var authors []*author
-	for i := range 40 {
-		a := f.author(ledger.Ref{ID: ledger.ID(100 + i), Group: 1})
-		authors = append(authors, a)
-		var wg sync.WaitGroup
-		wg.Go(func() {
-			for range i {
-				runtime.Gosched()
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, 1)
+		c := f.client(t, func(o *Options) { o.MaxBatchBytes = 64 << 10 })
+		steady := f.author(ledger.Ref{ID: 1, Group: 1})
+		w := newWaitLog(t, f)
+		var authors []*author
+		for i := range 40 {
+			a := f.author(ledger.Ref{ID: ledger.ID(100 + i), Group: 1})
+			authors = append(authors, a)
+			var wg sync.WaitGroup
+			wg.Go(func() {
+				for range i {
+					runtime.Gosched()
+				}
+				c.Abandon(a.ref)
+			})
+			for range 10 {
+				a.append(c, ignore{}, 3000, 200, 5000, 4000) // from the abandoning on with a gap
+				steady.append(c, w, 50)
 			}
+			wg.Wait()
 			c.Abandon(a.ref)
-		})
-		for range 10 {
-			a.append(c, ignore{}, 3000, 200, 5000, 4000) // from the abandoning on with a gap
-			steady.append(c, w, 50)
 		}
-		wg.Wait()
-		c.Abandon(a.ref)
-	}
-	w.awaitLast(steady.ref, ledger.EntryID(len(steady.entries)-1))
-	f.check(t, steady)
-	for _, a := range authors {
-		a.awaitReleased(t)
-	}
+		w.awaitLast(steady.ref, ledger.EntryID(len(steady.entries)-1))
+		f.check(t, steady)
+		for _, a := range authors {
+			a.awaitReleased(t)
+		}
+	})
 }
 
 // TestShutdownEndsAppends: what is not answered ends with ErrShutdown, once for each ledger, and so do later appends.
 func TestShutdownEndsAppends(t *testing.T) {
-	f := newFakeCluster(t, 1, 1)
-	c := f.client(t, nil)
-	w := newWaitLog(t, f)
-	a, b := f.author(ledger.Ref{ID: 1, Group: 1}), f.author(ledger.Ref{ID: 2, Group: 1})
-	a.append(c, w, 1)
-	w.awaitLast(a.ref, 0)
-	f.setLeader(f.groups[1], -1)
-	for range 10 {
-		a.append(c, w, 10)
-		b.append(c, w, 10)
-	}
-	c.Shutdown()
-	w.awaitError(a.ref, ledger.ErrShutdown)
-	w.awaitError(b.ref, ledger.ErrShutdown)
-	if last, _ := w.get(a.ref); last != 0 {
-		t.Fatalf("told %d", last)
-	}
-	lw := &lossLog{lost: make(chan error, 1)}
-	c.Append(a.ref, testEpoch, 5, []ledger.Payload{{Data: []byte("x")}}, lw)
-	if err := <-lw.lost; !errors.Is(err, ledger.ErrShutdown) {
-		t.Fatal(err)
-	}
-	a.awaitReleased(t)
-	b.awaitReleased(t)
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, 1)
+		c := f.client(t, nil)
+		w := newWaitLog(t, f)
+		a, b := f.author(ledger.Ref{ID: 1, Group: 1}), f.author(ledger.Ref{ID: 2, Group: 1})
+		a.append(c, w, 1)
+		w.awaitLast(a.ref, 0)
+		f.setLeader(f.groups[1], -1)
+		for range 10 {
+			a.append(c, w, 10)
+			b.append(c, w, 10)
+		}
+		c.Shutdown()
+		w.awaitError(a.ref, ledger.ErrShutdown)
+		w.awaitError(b.ref, ledger.ErrShutdown)
+		if last, _ := w.get(a.ref); last != 0 {
+			t.Fatalf("told %d", last)
+		}
+		lw := &lossLog{lost: make(chan error, 1)}
+		c.Append(a.ref, testEpoch, 5, []ledger.Payload{{Data: []byte("x")}}, lw)
+		if err := <-lw.lost; !errors.Is(err, ledger.ErrShutdown) {
+			t.Fatal(err)
+		}
+		a.awaitReleased(t)
+		b.awaitReleased(t)
+	})
 }
 
 // TestBookieRestarts: a leader that is gone and comes back is found again.
 func TestBookieRestarts(t *testing.T) {
-	f := newFakeCluster(t, 1, 1)
-	c := f.client(t, nil)
-	w := newWaitLog(t, f)
-	a := f.author(ledger.Ref{ID: 1, Group: 1})
-	for i := range 3 {
-		a.append(c, w, 10, 5000)
-		w.awaitLast(a.ref, ledger.EntryID(4*i+1))
-		f.bookies[0].stop()
-		a.append(c, w, 10, 5000)
-		f.bookies[0].start()
-		w.awaitLast(a.ref, ledger.EntryID(4*i+3))
-	}
-	f.check(t, a)
-	a.awaitReleased(t)
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, 1)
+		c := f.client(t, nil)
+		w := newWaitLog(t, f)
+		a := f.author(ledger.Ref{ID: 1, Group: 1})
+		for i := range 3 {
+			a.append(c, w, 10, 5000)
+			w.awaitLast(a.ref, ledger.EntryID(4*i+1))
+			f.bookies[0].stop()
+			a.append(c, w, 10, 5000)
+			f.bookies[0].start()
+			w.awaitLast(a.ref, ledger.EntryID(4*i+3))
+		}
+		f.check(t, a)
+		a.awaitReleased(t)
+	})
 }
 
 // BenchmarkAppend is the client's own cost: 128-byte entries of 100 ledgers over an in-memory network and a fake that

@@ -10,33 +10,36 @@ import (
 
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
 )
 
 // TestReadOfWhatIsGone: only the leader can prove that something does not exist, so it is asked as soon as another replica
 // has named it, and its word counts.
 func TestReadOfWhatIsGone(t *testing.T) {
-	f := newFakeCluster(t, 3, 1)
-	c := f.client(t, func(o *Options) { o.CallTimeout = time.Second })
-	ready(t, c, 1)
-	for code, want := range map[bookiepb.Code]error{
-		bookiepb.Code_NO_ENTRY: ledger.ErrNoEntry, bookiepb.Code_NO_LEDGER: ledger.ErrNoLedger,
-	} {
-		for id := range ledger.ID(3) { // each begins with another replica
-			var asked atomic.Int64
-			f.setHooks(hooks{read: func(b *fakeBookie, _ *bookiepb.ReadRequest) bookiepb.Code {
-				asked.Add(1)
-				if b.index == f.leaderOf(f.groups[1]) {
-					return code
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 3, 1)
+		c := f.client(t, func(o *Options) { o.CallTimeout = time.Second })
+		ready(t, c, 1)
+		for code, want := range map[bookiepb.Code]error{
+			bookiepb.Code_NO_ENTRY: ledger.ErrNoEntry, bookiepb.Code_NO_LEDGER: ledger.ErrNoLedger,
+		} {
+			for id := range ledger.ID(3) { // each begins with another replica
+				var asked atomic.Int64
+				f.setHooks(hooks{read: func(b *fakeBookie, _ *bookiepb.ReadRequest) bookiepb.Code {
+					asked.Add(1)
+					if b.index == f.leaderOf(f.groups[1]) {
+						return code
+					}
+					return bookiepb.Code_BEHIND
+				}})
+				_, err := read(t, c, ledger.Ref{ID: 30 + id*neighbours, Group: 1}, 0, 2, ledger.Limits{})
+				if n := asked.Load(); !errors.Is(err, want) || n > 2 {
+					t.Errorf("ledger %d: %v after %d questions", 30+id*neighbours, err, n)
 				}
-				return bookiepb.Code_BEHIND
-			}})
-			_, err := read(t, c, ledger.Ref{ID: 30 + id*neighbours, Group: 1}, 0, 2, ledger.Limits{})
-			if n := asked.Load(); !errors.Is(err, want) || n > 2 {
-				t.Errorf("ledger %d: %v after %d questions", 30+id*neighbours, err, n)
 			}
 		}
-	}
+	})
 }
 
 // slowConn is an end of a line that carries so many bytes a second towards it, in virtual time.
@@ -162,23 +165,23 @@ func TestLongReadsOfABookieWithoutLanes(t *testing.T) {
 }
 
 func TestNeighbouringLedgersAreReadFromOneReplica(t *testing.T) {
-	f := newFakeCluster(t, 3, 1)
-	c := f.client(t, nil)
-	ready(t, c, 1)
-	for deadline := time.Now().Add(5 * time.Second); len(c.topology.current().groups[1].replicas) < 3; <-time.After(time.Millisecond) {
-		if time.Now().After(deadline) { // a group is ready as soon as the address of its leader is known
-			t.Fatal("the addresses of the other replicas are not known")
+	bubble.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 3, 1)
+		c := f.client(t, nil)
+		ready(t, c, 1)
+		storagetest.Eventually(t, "the addresses of all replicas are known", func() bool { // a group is ready with its leader's alone
+			return len(c.topology.current().groups[1].replicas) == 3
+		})
+		var asked atomic.Int64
+		f.setHooks(hooks{read: func(b *fakeBookie, _ *bookiepb.ReadRequest) bookiepb.Code {
+			asked.Store(int64(b.index))
+			return bookiepb.Code_NO_LEDGER
+		}})
+		for id, want := range map[ledger.ID]int64{1: 0, 2: 0, 63: 0, 64: 1, 65: 1, 128: 2, 192: 0} {
+			_, err := read(t, c, ledger.Ref{ID: id, Group: 1}, 0, 99, ledger.Limits{})
+			if !errors.Is(err, ledger.ErrNoLedger) || asked.Load() != want {
+				t.Errorf("ledger %d was read from bookie %d, want %d: %v", id, asked.Load(), want, err)
+			}
 		}
-	}
-	var asked atomic.Int64
-	f.setHooks(hooks{read: func(b *fakeBookie, _ *bookiepb.ReadRequest) bookiepb.Code {
-		asked.Store(int64(b.index))
-		return bookiepb.Code_NO_LEDGER
-	}})
-	for id, want := range map[ledger.ID]int64{1: 0, 2: 0, 63: 0, 64: 1, 65: 1, 128: 2, 192: 0} {
-		_, err := read(t, c, ledger.Ref{ID: id, Group: 1}, 0, 99, ledger.Limits{})
-		if !errors.Is(err, ledger.ErrNoLedger) || asked.Load() != want {
-			t.Errorf("ledger %d was read from bookie %d, want %d: %v", id, asked.Load(), want, err)
-		}
-	}
+	})
 }

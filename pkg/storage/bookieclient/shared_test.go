@@ -90,12 +90,14 @@ func checkShortReads(t *testing.T, c *Client) (keys []readKey) {
 // The fake bookies know neither several queries in a Get nor ReadShort, like those of older builds.
 func TestOlderBookiesAnswerEachCallAlone(t *testing.T) {
 	t.Parallel()
-	c := patientClient(t, newFakeCluster(t, 1, 1))
-	checkQueries(t, c)
-	keys := checkShortReads(t, c)
-	if address := c.topology.pick(keys[0].ref.Group, 0); c.reader.penalties.has(address) {
-		t.Error("the bookie counts as failed")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := patientClient(t, newFakeCluster(t, 1, 1))
+		checkQueries(t, c)
+		keys := checkShortReads(t, c)
+		if address := c.topology.pick(keys[0].ref.Group, 0); c.reader.penalties.has(address) {
+			t.Error("the bookie counts as failed")
+		}
+	})
 }
 
 // checkSharedCalls needs real bookies.
@@ -109,16 +111,13 @@ func checkSharedCalls(t *testing.T, c *Client) {
 		t.Errorf("answers %v: %v", got, err)
 	}
 	keys := checkShortReads(t, c)[1:]
-	for ctx.Err() == nil { // a starved machine may have an election, or end the request after its first read
-		answers := c.shortReads.ask(c.topology.pick(keys[0].ref.Group, 0), keys, 0)
-		if len(answers) == len(keys) && answers[len(keys)-1].Count > 0 {
-			t.Fatal("the size of an answer has no bound")
-		}
-		if len(answers) > 0 && answers[0].Count == 2 {
-			return
-		}
+	answers := c.shortReads.ask(c.topology.pick(keys[0].ref.Group, 0), keys, 0)
+	if len(answers) == len(keys) && answers[len(keys)-1].Count > 0 {
+		t.Error("the size of an answer has no bound")
 	}
-	t.Error("no read was answered in a shared request")
+	if len(answers) == 0 || answers[0].Count != 2 {
+		t.Error("no read was answered in a shared request")
+	}
 }
 
 func TestOnlyShortReadsOfABurstWait(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
 )
@@ -41,16 +42,18 @@ func (s deafStream) Recv() (*bookiepb.AppendRequest, error) {
 // What waits for a client that does not read are results, whether its entries were taken or refused. The entries would be a
 // GiB for each such stream, and more.
 func TestAnsweredEntriesAreNotKept(t *testing.T) {
-	set := soloSet(t)
-	defer set.Close(t.Context())
-	g, create := set.Get(1), ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
-	res := (&LedgerService{Groups: set}).execute(t.Context(), &bookiepb.ExecuteRequest{Group: 1, Command: create.AppendTo(nil)})
-	if res.GetCode() != bookiepb.Code_OK || res.GetLast() != -1 {
-		t.Fatal(res)
-	}
-	t.Run("taken", func(t *testing.T) { keepsNothing(t, g) })
-	g.Proposer.refuse()
-	t.Run("refused", func(t *testing.T) { keepsNothing(t, g) })
+	bubble.Test(t, func(t *testing.T) {
+		set := soloSet(t)
+		defer set.Close(t.Context())
+		g, create := set.Get(1), ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
+		res := (&LedgerService{Groups: set}).execute(t.Context(), &bookiepb.ExecuteRequest{Group: 1, Command: create.AppendTo(nil)})
+		if res.GetCode() != bookiepb.Code_OK || res.GetLast() != -1 {
+			t.Fatal(res)
+		}
+		keepsNothing(t, g)
+		g.Proposer.refuse()
+		keepsNothing(t, g)
+	})
 }
 
 // keepsNothing sends appends, reads no answers, and wants nothing of them to be kept.

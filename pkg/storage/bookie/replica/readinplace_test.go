@@ -12,6 +12,7 @@ import (
 
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/simdisk"
 	"geminga/pkg/testkit/storagetest"
 	"geminga/rpc/bookiepb"
@@ -37,45 +38,49 @@ func withLargeEntries(t *testing.T, records int, sizes func() []int) (s *solo, o
 }
 
 func TestRandomReadsOfLargeEntries(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	s, want := withLargeEntries(t, 60, func() (sizes []int) {
-		for range 1 + random.IntN(3) {
-			sizes = append(sizes, random.IntN([]int{10, 2 * minInPlace, maxInPlace}[random.IntN(3)]))
-		}
-		return sizes
-	})
-	for range 300 {
-		first := random.IntN(len(want))
-		last, entries, bytes := first+random.IntN(len(want)-first), 1+random.IntN(100), 1+random.IntN(1<<20)
-		got, _ := s.read(&bookiepb.ReadRequest{
-			Group: 1, Ledger: 7, First: int64(first), Confirmed: int64(last), MaxEntries: uint32(entries), MaxBytes: uint32(bytes),
+	bubble.Test(t, func(t *testing.T) {
+		random := rand.New(rand.NewPCG(1, 2))
+		s, want := withLargeEntries(t, 60, func() (sizes []int) {
+			for range 1 + random.IntN(3) {
+				sizes = append(sizes, random.IntN([]int{10, 2 * minInPlace, maxInPlace}[random.IntN(3)]))
+			}
+			return sizes
 		})
-		allowed := want[first:min(last+1, first+entries)]
-		if len(got) == 0 || len(got) > len(allowed) || !slices.Equal(got, allowed[:len(got)]) {
-			t.Fatalf("%d entries from %d to %d: got %d, or other ones", entries, first, last, len(got))
+		for range 300 {
+			first := random.IntN(len(want))
+			last, entries, bytes := first+random.IntN(len(want)-first), 1+random.IntN(100), 1+random.IntN(1<<20)
+			got, _ := s.read(&bookiepb.ReadRequest{
+				Group: 1, Ledger: 7, First: int64(first), Confirmed: int64(last), MaxEntries: uint32(entries), MaxBytes: uint32(bytes),
+			})
+			allowed := want[first:min(last+1, first+entries)]
+			if len(got) == 0 || len(got) > len(allowed) || !slices.Equal(got, allowed[:len(got)]) {
+				t.Fatalf("%d entries from %d to %d: got %d, or other ones", entries, first, last, len(got))
+			}
+			if size := len(strings.Join(got, "")); len(got) > 1 && size > bytes {
+				t.Fatalf("%d bytes, with a limit of %d", size, bytes)
+			}
 		}
-		if size := len(strings.Join(got, "")); len(got) > 1 && size > bytes {
-			t.Fatalf("%d bytes, with a limit of %d", size, bytes)
-		}
-	}
-	s.serves(7, want)
+		s.serves(7, want)
+	})
 }
 
 func sixteenKiB() []int { return []int{16 << 10} }
 
 func TestLargeEntriesAreReadWithoutTheOtherLedgersOfTheirRecords(t *testing.T) {
-	s, want := withLargeEntries(t, 20, sixteenKiB)
-	var read atomic.Int64
-	s.fs.FailIf(func(op simdisk.Op) bool {
-		if op.Kind == simdisk.OpRead && path.Ext(op.Name) == ".seg" {
-			read.Add(op.To - op.From)
+	bubble.Test(t, func(t *testing.T) {
+		s, want := withLargeEntries(t, 20, sixteenKiB)
+		var read atomic.Int64
+		s.fs.FailIf(func(op simdisk.Op) bool {
+			if op.Kind == simdisk.OpRead && path.Ext(op.Name) == ".seg" {
+				read.Add(op.To - op.From)
+			}
+			return false
+		}, fs.ErrInvalid)
+		s.serves(7, want)
+		if payload := int64(len(strings.Join(want, ""))); read.Load() < payload || read.Load() > payload*101/100 {
+			t.Errorf("read %d bytes for %d", read.Load(), payload)
 		}
-		return false
-	}, fs.ErrInvalid)
-	s.serves(7, want)
-	if payload := int64(len(strings.Join(want, ""))); read.Load() < payload || read.Load() > payload*101/100 {
-		t.Errorf("read %d bytes for %d", read.Load(), payload)
-	}
+	})
 }
 
 func TestNoDamagedOrMisplacedLargeEntryIsServed(t *testing.T) {
@@ -92,7 +97,7 @@ func TestNoDamagedOrMisplacedLargeEntryIsServed(t *testing.T) {
 		"another ledger's command": func(command, ofOtherLedger, _ []byte) { copy(command, ofOtherLedger) },
 		"an earlier command":       func(command, _, earlier []byte) { copy(command, earlier) },
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			s, want := withLargeEntries(t, 6, sixteenKiB)
 			command, store := s.stored(7, harmed)
 			other, _ := s.stored(8, harmed)

@@ -10,6 +10,7 @@ import (
 	"geminga/pkg/storage/bookie/settings"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/vfs"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storagetest"
 )
 
@@ -87,7 +88,7 @@ func TestAColdLedgerIsReadInFewRequestsAndWithoutTheOthers(t *testing.T) {
 	for name, c := range map[string]struct{ size, between int }{
 		"batches among others": {16 << 10, 64 << 10}, "small entries among others": {100, 32 << 10}, "small entries alone": {3000, 1},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			disk := &cachingFS{pages: map[page]bool{}}
 			s := newSolo(t, func(o *settings.Options) { disk.FS, o.FS = o.FS, disk })
 			s.create(7)

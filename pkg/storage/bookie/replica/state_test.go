@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/storage/vfs"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/simdisk"
 	"geminga/pkg/testkit/storagetest"
 )
@@ -44,19 +45,21 @@ func TestNotReadyDuringRecovery(t *testing.T) {
 
 // A replica that fails while the bookie closes ends with it, and does not go on over a journal that is closed.
 func TestReplicaThatFailsInTheEnd(t *testing.T) {
-	for _, err := range []error{fault.ErrStateDiffers, fault.ErrLogDiverged} {
-		set := soloSet(t)
-		g := set.Get(1)
-		set.mu.Lock()
-		set.closed = true
-		set.mu.Unlock()
-		set.Failed(1, err)
-		set.Close(t.Context())
-		if g.Raft.State() != raft.Shutdown {
-			t.Errorf("after %v it runs on", err)
-			g.close(t.Context())
+	bubble.Test(t, func(t *testing.T) {
+		for _, err := range []error{fault.ErrStateDiffers, fault.ErrLogDiverged} {
+			set := soloSet(t)
+			g := set.Get(1)
+			set.mu.Lock()
+			set.closed = true
+			set.mu.Unlock()
+			set.Failed(1, err)
+			set.Close(t.Context())
+			if g.Raft.State() != raft.Shutdown {
+				t.Errorf("after %v it runs on", err)
+				g.close(t.Context())
+			}
 		}
-	}
+	})
 }
 
 // soloSet leads group 1 as its only replica. The caller closes it.
@@ -87,23 +90,25 @@ func openSolo(t *testing.T, o *settings.Options, opened func(*Replica)) *Set {
 
 // Raft stores its term as it starts, and a term waits for space.
 func TestAReplicaThatStartsOnAFullDiskLetsItsBookieClose(t *testing.T) {
-	disk := simdisk.NewInject(simdisk.NewMem())
-	o := &settings.Options{FS: disk, DataDir: "/data"}
-	o.EnsureDefaults()
-	first := openSolo(t, o, func(*Replica) {})
-	first.Close(t.Context())
+	bubble.Test(t, func(t *testing.T) {
+		disk := simdisk.NewInject(simdisk.NewMem())
+		o := &settings.Options{FS: disk, DataDir: "/data"}
+		o.EnsureDefaults()
+		first := openSolo(t, o, func(*Replica) {})
+		first.Close(t.Context())
 
-	set := NewSet(first.deps, "a", func(err error) { t.Error(err) })
-	ctx, closeBookie := context.WithCancel(t.Context())
-	set.Ctx, set.Opened = ctx, func(*Replica) { t.Error("the replica runs without its term on the disk") }
-	full := disk.FailIf(simdisk.Kinds(simdisk.OpWrite), vfs.ErrNoSpace)
-	defer disk.Heal()
-	var ended atomic.Bool
-	go func() {
-		set.Ensure(metadata.GroupInfo{ID: 1, Replicas: []string{"a"}})
-		ended.Store(true)
-	}()
-	<-full.Reached()
-	closeBookie()
-	storagetest.Eventually(t, "the start is abandoned", ended.Load)
+		set := NewSet(first.deps, "a", func(err error) { t.Error(err) })
+		ctx, closeBookie := context.WithCancel(t.Context())
+		set.Ctx, set.Opened = ctx, func(*Replica) { t.Error("the replica runs without its term on the disk") }
+		full := disk.FailIf(simdisk.Kinds(simdisk.OpWrite), vfs.ErrNoSpace)
+		defer disk.Heal()
+		var ended atomic.Bool
+		go func() {
+			set.Ensure(metadata.GroupInfo{ID: 1, Replicas: []string{"a"}})
+			ended.Store(true)
+		}()
+		<-full.Reached()
+		closeBookie()
+		storagetest.Eventually(t, "the start is abandoned", ended.Load)
+	})
 }
