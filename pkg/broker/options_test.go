@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -58,13 +59,15 @@ func TestTLS(t *testing.T) {
 }
 
 func TestNoAutoCreation(t *testing.T) {
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Rules.DisableAutoTopicCreation = true })
-	p := brokertest.Connect(t, s)
-	p.Lookup(brokertest.Name(1))
-	got := p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, *p.Id(), "")).GetError()
-	if got != pulsarpb.ServerError_TopicNotFound {
-		t.Errorf("%v", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Rules.DisableAutoTopicCreation = true })
+		p := brokertest.Connect(t, s)
+		p.Lookup(brokertest.Name(1))
+		got := p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 1, *p.Id(), "")).GetError()
+		if got != pulsarpb.ServerError_TopicNotFound {
+			t.Errorf("%v", got)
+		}
+	})
 }
 
 func TestOpenFails(t *testing.T) {
@@ -91,27 +94,29 @@ func TestOpenFails(t *testing.T) {
 // A client that does not read what it asks for is not read either, and in the end is closed.
 func TestDeafClient(t *testing.T) {
 	t.Parallel()
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.KeepAliveInterval = 100 * time.Millisecond })
-	p := brokertest.Pipe(t, s)
-	p.Handshake()
-	sent := make(chan int)
-	go func() { // lookups without reading the answers, until nobody takes them
-		n := 0
-		frame := brokertest.LookupFrame(t)
-		for {
-			_ = p.Conn.SetWriteDeadline(time.Now().Add(brokertest.Patience))
-			if _, err := p.Conn.Write(frame); err != nil {
-				break
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.KeepAliveInterval = 100 * time.Millisecond })
+		p := brokertest.Pipe(t, s)
+		p.Handshake()
+		sent := make(chan int)
+		go func() { // lookups without reading the answers, until nobody takes them
+			n := 0
+			frame := brokertest.LookupFrame(t)
+			for {
+				_ = p.Conn.SetWriteDeadline(time.Now().Add(brokertest.Patience))
+				if _, err := p.Conn.Write(frame); err != nil {
+					break
+				}
+				n++
 			}
-			n++
+			sent <- n
+		}()
+		n := <-sent
+		if n == 0 || n > 200_000 {
+			t.Errorf("%d requests were taken", n)
 		}
-		sent <- n
-	}()
-	n := <-sent
-	if n == 0 || n > 200_000 {
-		t.Errorf("%d requests were taken", n)
-	}
-	brokertest.Connect(t, s).PublishOne(brokertest.Name(1))
+		brokertest.Connect(t, s).PublishOne(brokertest.Name(1))
+	})
 }
 
 func TestReady(t *testing.T) {

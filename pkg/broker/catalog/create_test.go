@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
@@ -136,13 +137,15 @@ func TestNoAutoNamespaces(t *testing.T) {
 }
 
 func TestForcedDeletionRefusesNewTopics(t *testing.T) {
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Rules.ForceDeleteNamespaces = true })
-	d, ctx, n := s.Services(), t.Context(), brokertest.Parse(t, brokertest.Name(1))
-	var meanwhile error
-	brokertest.Steps(t, d.Topics.CreateTopic(ctx, n), nil,
-		d.ForceDeleter.ForceDeleteNamespace(ctx, n.NamespaceName(), func(naming.TopicName) error {
-			meanwhile = d.Topics.CreateTopic(ctx, n.WithLocal("new"))
-			return context.DeadlineExceeded
-		}), context.DeadlineExceeded)
-	brokertest.Steps(t, meanwhile, catalog.ErrDeleting, d.Topics.CreateTopic(ctx, n.WithLocal("new")), nil)
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Rules.ForceDeleteNamespaces = true })
+		d, ctx, n := s.Services(), t.Context(), brokertest.Parse(t, brokertest.Name(1))
+		var meanwhile error
+		brokertest.Steps(t, d.Topics.CreateTopic(ctx, n), nil,
+			d.ForceDeleter.ForceDeleteNamespace(ctx, n.NamespaceName(), func(naming.TopicName) error {
+				meanwhile = d.Topics.CreateTopic(ctx, n.WithLocal("new"))
+				return context.DeadlineExceeded
+			}), context.DeadlineExceeded)
+		brokertest.Steps(t, meanwhile, catalog.ErrDeleting, d.Topics.CreateTopic(ctx, n.WithLocal("new")), nil)
+	})
 }

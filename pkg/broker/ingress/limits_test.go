@@ -34,25 +34,27 @@ func refused(t *testing.T, s *brokertest.Broker) *pulsarpb.CommandError {
 // Beyond the limit a client is told NotAllowedError, for no request, as Pulsar says it, and is closed; those that are there
 // stay, and one that leaves makes room.
 func TestConnectionLimits(t *testing.T) {
-	for text, limits := range map[string]ingress.Limits{
-		"Reached the maximum number of connections":                      {Connections: 2},
-		"Reached the maximum number of connections on address 127.0.0.1": {ConnectionsPerIP: 2, Connections: 1000},
-	} {
-		s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Limits = limits })
-		one, two := brokertest.Connect(t, s), brokertest.Connect(t, s)
-		for range 3 {
-			e := refused(t, s)
-			if e.GetError() != pulsarpb.ServerError_NotAllowedError || e.GetRequestId() != math.MaxUint64 || e.GetMessage() != text {
-				t.Errorf("%+v, want %q", e, text)
+	bubble.Test(t, func(t *testing.T) {
+		for text, limits := range map[string]ingress.Limits{
+			"Reached the maximum number of connections":                      {Connections: 2},
+			"Reached the maximum number of connections on address 127.0.0.1": {ConnectionsPerIP: 2, Connections: 1000},
+		} {
+			s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Limits = limits })
+			one, two := brokertest.Connect(t, s), brokertest.Connect(t, s)
+			for range 3 {
+				e := refused(t, s)
+				if e.GetError() != pulsarpb.ServerError_NotAllowedError || e.GetRequestId() != math.MaxUint64 || e.GetMessage() != text {
+					t.Errorf("%+v, want %q", e, text)
+				}
 			}
+			one.Lookup(brokertest.Name(1))
+			_ = two.Conn.Close()
+			brokertest.Eventually(t, "room for another", func() bool {
+				return s.Ingress.CountedConns() == 1
+			})
+			brokertest.Connect(t, s).Lookup(brokertest.Name(1))
 		}
-		one.Lookup(brokertest.Name(1))
-		_ = two.Conn.Close()
-		brokertest.Eventually(t, "room for another", func() bool {
-			return s.Ingress.CountedConns() == 1
-		})
-		brokertest.Connect(t, s).Lookup(brokertest.Name(1))
-	}
+	})
 }
 
 // A client that is refused and says nothing is closed like any other that does not shake hands.
@@ -143,38 +145,42 @@ func TestLookupsOfTheGone(t *testing.T) {
 
 // However a request ends, it is not counted for ever.
 func TestRequestsAreCountedDown(t *testing.T) {
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Limits.Requests = 1 })
-	p := brokertest.Connect(t, s)
-	for range 3 {
-		p.Producer(brokertest.Name(1), 1, "a")
-		p.Lookup(brokertest.Name(1))
-		p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 2, *p.Id(), "a"))                     // busy
-		p.Fails(brokertest.ProducerCommand("persistent://a b/c/d", 3, *p.Id(), ""))                  // no name
-		p.Fails(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "", Id: 9}.Command(p.Id()))  // no name
-		p.Fails(brokertest.ProducerCommand(brokertest.Name(1)+"-unowned", 4, *p.Id(), ""))           // not looked up
-		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1})             // is there from the second time on
-		p.Fails(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 2}.Command(p.Id())) // busy
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Limits.Requests = 1 })
+		p := brokertest.Connect(t, s)
+		for range 3 {
+			p.Producer(brokertest.Name(1), 1, "a")
+			p.Lookup(brokertest.Name(1))
+			p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 2, *p.Id(), "a"))                     // busy
+			p.Fails(brokertest.ProducerCommand("persistent://a b/c/d", 3, *p.Id(), ""))                  // no name
+			p.Fails(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "", Id: 9}.Command(p.Id()))  // no name
+			p.Fails(brokertest.ProducerCommand(brokertest.Name(1)+"-unowned", 4, *p.Id(), ""))           // not looked up
+			p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1})             // there from the second time on
+			p.Fails(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 2}.Command(p.Id())) // busy
+		}
+	})
 }
 
 // A connection may have so many producers and consumers; one that closes makes room.
 func TestHandleLimits(t *testing.T) {
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Limits.Producers, o.Limits.Consumers = 2, 2 })
-	p := brokertest.Connect(t, s)
-	for i := range uint64(2) {
-		p.Producer(brokertest.Name(1), i, "")
-		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Kind: pulsarpb.CommandSubscribe_Shared, Id: i})
-	}
-	tooMany(t, "producers", p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 7, *p.Id(), "")).Error)
-	shared := brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Kind: pulsarpb.CommandSubscribe_Shared, Id: 7}
-	tooMany(t, "consumers", p.Fails(shared.Command(p.Id())).Error)
-	brokertest.Connect(t, s).Producer(brokertest.Name(1), 1, "")
-	p.Send(&pulsarpb.BaseCommand{
-		Type:          pulsarpb.BaseCommand_CLOSE_PRODUCER.Enum(),
-		CloseProducer: &pulsarpb.CommandCloseProducer{ProducerId: proto.Uint64(0), RequestId: p.Id()},
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Limits.Producers, o.Limits.Consumers = 2, 2 })
+		p := brokertest.Connect(t, s)
+		for i := range uint64(2) {
+			p.Producer(brokertest.Name(1), i, "")
+			p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Kind: pulsarpb.CommandSubscribe_Shared, Id: i})
+		}
+		tooMany(t, "producers", p.Fails(brokertest.ProducerCommand(brokertest.Name(1), 7, *p.Id(), "")).Error)
+		shared := brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Kind: pulsarpb.CommandSubscribe_Shared, Id: 7}
+		tooMany(t, "consumers", p.Fails(shared.Command(p.Id())).Error)
+		brokertest.Connect(t, s).Producer(brokertest.Name(1), 1, "")
+		p.Send(&pulsarpb.BaseCommand{
+			Type:          pulsarpb.BaseCommand_CLOSE_PRODUCER.Enum(),
+			CloseProducer: &pulsarpb.CommandCloseProducer{ProducerId: proto.Uint64(0), RequestId: p.Id()},
+		})
+		p.Expect(pulsarpb.BaseCommand_SUCCESS)
+		p.Producer(brokertest.Name(1), 7, "")
 	})
-	p.Expect(pulsarpb.BaseCommand_SUCCESS)
-	p.Producer(brokertest.Name(1), 7, "")
 }
 
 // One consumer may subscribe twice in ten seconds; others are not touched, and a third request waits for the next period.

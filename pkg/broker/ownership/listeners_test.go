@@ -10,34 +10,37 @@ import (
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/rpc/pulsarpb"
 )
 
 // The owner and a broker that redirects to it both answer the owner's address of the listener that the client names.
 func TestListeners(t *testing.T) {
-	cluster, members := bookietest.New(bookietest.Options{}), &brokertest.FixedMembers{}
-	a := brokertest.StartOn(t, cluster, func(o *brokertest.Options) {
-		o.ID, o.Listeners = "a", map[string]string{"out": "pulsar://a.out:1"}
-	})
-	b := brokertest.StartOn(t, cluster, func(o *brokertest.Options) {
-		o.ID, o.Members, o.Listeners = "b", members, map[string]string{"out": "pulsar://b.out:1"}
-	})
-	members.Set(ownership.Member{ID: "a", Addresses: ownership.Addresses{ServiceURL: a.Self().ServiceURL}})
-	brokertest.Eventually(t, "listeners are stored", func() bool {
-		return cluster.Item(metadata.ListenersKey(a.Self().ServiceURL)).Version != 0
-	})
-	for _, s := range []*brokertest.Broker{a, b} {
-		p := brokertest.Connect(t, s)
-		for listener, want := range map[string]string{"": a.Self().ServiceURL, "out": "pulsar://a.out:1", "nowhere": ""} {
-			cmd := brokertest.LookupCommand(brokertest.Name(1), p.Id())
-			cmd.LookupTopic.AdvertisedListenerName = &listener
-			p.Send(cmd)
-			r := p.Expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE).LookupTopicResponse
-			if r.GetBrokerServiceUrl() != want || want == "" && !strings.Contains(r.GetMessage(), listener) {
-				t.Errorf("%q at %s: %v", listener, s.Self().ID, r)
+	bubble.Test(t, func(t *testing.T) {
+		cluster, members := brokertest.Bookies(t), &brokertest.FixedMembers{}
+		a := brokertest.StartOn(t, cluster, func(o *brokertest.Options) {
+			o.ID, o.Listeners = "a", map[string]string{"out": "pulsar://a.out:1"}
+		})
+		b := brokertest.StartOn(t, cluster, func(o *brokertest.Options) {
+			o.ID, o.Members, o.Listeners = "b", members, map[string]string{"out": "pulsar://b.out:1"}
+		})
+		members.Set(ownership.Member{ID: "a", Addresses: ownership.Addresses{ServiceURL: a.Self().ServiceURL}})
+		brokertest.Eventually(t, "listeners are stored", func() bool {
+			return cluster.Item(metadata.ListenersKey(a.Self().ServiceURL)).Version != 0
+		})
+		for _, s := range []*brokertest.Broker{a, b} {
+			p := brokertest.Connect(t, s)
+			for listener, want := range map[string]string{"": a.Self().ServiceURL, "out": "pulsar://a.out:1", "nowhere": ""} {
+				cmd := brokertest.LookupCommand(brokertest.Name(1), p.Id())
+				cmd.LookupTopic.AdvertisedListenerName = &listener
+				p.Send(cmd)
+				r := p.Expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE).LookupTopicResponse
+				if r.GetBrokerServiceUrl() != want || want == "" && !strings.Contains(r.GetMessage(), listener) {
+					t.Errorf("%q at %s: %v", listener, s.Self().ID, r)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestListenerOfThePort(t *testing.T) {

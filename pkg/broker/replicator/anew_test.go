@@ -10,13 +10,15 @@ import (
 
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/topics/replication"
 	"geminga/pkg/topics/topicstats"
 )
 
 func TestAStandbyThatIsSetUpAnewAcknowledgesNothingUnconsumed(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"as it is", "east has restarted", "west does not say when its topic was created"} {
-		t.Run(how, func(t *testing.T) {
+		bubble.Run(t, how, func(t *testing.T) {
 			east, west := pair(t)
 			if strings.HasPrefix(how, "west") {
 				refuse := func(w http.ResponseWriter, r *http.Request) bool {
@@ -58,27 +60,31 @@ func TestAStandbyThatIsSetUpAnewAcknowledgesNothingUnconsumed(t *testing.T) {
 
 // A Pulsar, or an older Geminga, does not notice that this cluster is a new one.
 func TestAnUpdateFromAnotherLogOnlyCreatesTheSubscription(t *testing.T) {
-	east, _ := pair(t)
-	east.must("PUT", "/clusters/old", `{}`)
-	east.must("POST", "/tenants/acme", `{"allowedClusters":["east","west","old"]}`)
-	last := east.publish("a", "b")
-	east.must("POST", shopAPI+"/replication", `["east","old"]`)
-	east.awaitReplicator(&region{name: "old"}, "exists", func(*topicstats.Replicator) bool { return true })
-	old := newPulsarReplicator(t, east.broker.Self().ServiceURL, orders, nil)
-	at := ledger.Position{Ledger: ledger.ID(last.Ledger), Entry: ledger.EntryID(last.Entry)}
-	for _, p := range []ledger.Position{at, replication.Seal(at, "an earlier log")} {
-		update := replication.Marker{Type: replication.Update, Subscription: "billing", Position: p}
-		old.write(check[[]byte](t)(update.Append(nil, "old", "east", time.Now())), true, "42:")
-	}
-	east.awaitBacklog(2)
-	if got := east.consume(2); !slices.Equal(got, []string{"a", "b"}) {
-		t.Fatalf("%q", got)
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		east, _ := pair(t)
+		east.must("PUT", "/clusters/old", `{}`)
+		east.must("POST", "/tenants/acme", `{"allowedClusters":["east","west","old"]}`)
+		last := east.publish("a", "b")
+		east.must("POST", shopAPI+"/replication", `["east","old"]`)
+		east.awaitReplicator(&region{name: "old"}, "exists", func(*topicstats.Replicator) bool { return true })
+		old := newPulsarReplicator(t, east.broker.Self().ServiceURL, orders, nil)
+		at := ledger.Position{Ledger: ledger.ID(last.Ledger), Entry: ledger.EntryID(last.Entry)}
+		for _, p := range []ledger.Position{at, replication.Seal(at, "an earlier log")} {
+			update := replication.Marker{Type: replication.Update, Subscription: "billing", Position: p}
+			old.write(check[[]byte](t)(update.Append(nil, "old", "east", time.Now())), true, "42:")
+		}
+		east.awaitBacklog(2)
+		if got := east.consume(2); !slices.Equal(got, []string{"a", "b"}) {
+			t.Fatalf("%q", got)
+		}
+	})
 }
 
 func TestAPositionIsCarriedOnlyOverTheLogThatItIsFrom(t *testing.T) {
+	t.Parallel()
 	for _, crash := range []bool{false, true} {
-		t.Run(fmt.Sprint("crash=", crash), func(t *testing.T) {
+		bubble.Run(t, fmt.Sprint("crash=", crash), func(t *testing.T) {
 			east := mesh(t, 1)[0]
 			east.must("PUT", billing, "")
 			old := newPulsarReplicator(t, east.broker.Self().ServiceURL, orders, nil)

@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/topics/replication"
 )
 
@@ -45,31 +46,35 @@ func (r *region) awaitSkipped(want string) {
 }
 
 func TestAMoveTellsSkippedFromConsumed(t *testing.T) {
-	east := moving(t)
-	east.consume(1)
-	east.must("POST", billing+"/skip/1", "")
-	east.consume(1)
-	east.must("POST", billing+"/resetcursor/1004", "")
-	east.awaitSkipped("[0..1 2..3]")
-	east.must("POST", billing+"/skip_all", "")
-	east.must("PUT", ordersAPI+"/unload", "")
-	east.crash()
-	east.awaitSkipped("[0..1 2..5]")
-	east.must("POST", billing+"/resetcursor/1002", "")
-	east.awaitSkipped("[0..1]")
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		east := moving(t)
+		east.consume(1)
+		east.must("POST", billing+"/skip/1", "")
+		east.consume(1)
+		east.must("POST", billing+"/resetcursor/1004", "")
+		east.awaitSkipped("[0..1 2..3]")
+		east.must("POST", billing+"/skip_all", "")
+		east.must("PUT", ordersAPI+"/unload", "")
+		east.crash()
+		east.awaitSkipped("[0..1 2..5]")
+		east.must("POST", billing+"/resetcursor/1002", "")
+		east.awaitSkipped("[0..1]")
 
-	east.must("DELETE", billing, "")
-	east.must("PUT", billing, "")
-	if passed := east.passed("billing"); passed != nil {
-		t.Errorf("a new subscription has the record %+v", passed)
-	}
-	east.must("DELETE", moveAPI, "")
-	if move := east.stats(ordersAPI).Replication["old"].Move; move != nil {
-		t.Errorf("%+v is left", move)
-	}
+		east.must("DELETE", billing, "")
+		east.must("PUT", billing, "")
+		if passed := east.passed("billing"); passed != nil {
+			t.Errorf("a new subscription has the record %+v", passed)
+		}
+		east.must("DELETE", moveAPI, "")
+		if move := east.stats(ordersAPI).Replication["old"].Move; move != nil {
+			t.Errorf("%+v is left", move)
+		}
+	})
 }
 
 func TestACarryGoesBackToWhatWasPassedTooEarly(t *testing.T) {
+	t.Parallel()
 	for name, pass := range map[string]func(east *region){
 		"created at the end": func(east *region) {
 			east.must("DELETE", billing, "")
@@ -80,7 +85,7 @@ func TestACarryGoesBackToWhatWasPassedTooEarly(t *testing.T) {
 		},
 		"not at all": func(*region) {},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			east := moving(t)
 			pass(east)
 			east.must("POST", billing+"/acknowledgeReplicated", `{"cluster":"old","ledgerId":7,"entryId":2,"rewind":true}`)
@@ -95,12 +100,13 @@ func TestACarryGoesBackToWhatWasPassedTooEarly(t *testing.T) {
 }
 
 func TestNoPolicyRefusesTheBacklogOfAMove(t *testing.T) {
+	t.Parallel()
 	for policy, body := range map[string]string{
 		shopAPI + "/encryptionRequired": "true",
 		shopAPI + "/delayedDelivery":    `{"active":true,"tickTime":1000,"maxDeliveryDelayInMillis":10}`,
 		ordersAPI + "/maxMessageSize":   "100",
 	} {
-		t.Run(policy, func(t *testing.T) {
+		bubble.Run(t, policy, func(t *testing.T) {
 			east := mesh(t, 1)[0]
 			east.must("PUT", ordersAPI, "")
 			east.must("POST", policy, body)

@@ -15,6 +15,7 @@ import (
 	"geminga/pkg/messaging/schemaid"
 	"geminga/pkg/schemas/subjects"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/kafkatest"
 	"geminga/pkg/topics/topicstats"
 	"geminga/rpc/pulsarpb"
@@ -35,7 +36,7 @@ func pairWithRegistries(t *testing.T, change ...func(*brokertest.Options)) (east
 			f(o)
 		}
 		fronts[o.ClusterName] = kafka.New(kafka.Options{
-			Listeners: []kafka.Listener{{Name: "PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0"}},
+			Listeners: []kafka.Listener{{Name: "PLAINTEXT", Advertised: "127.0.0.1:9092"}},
 			Namespace: shop, ClusterID: func(context.Context) string { return "test" },
 			Topics: func(*broker.Core) kafka.TopicAdmin { return nil },
 		})
@@ -43,7 +44,7 @@ func pairWithRegistries(t *testing.T, change ...func(*brokertest.Options)) (east
 		o.Schemas.Registry.Enabled, o.Schemas.Registry.Namespace = true, shop
 	})
 	east.must("PUT", ordersAPI, "")
-	c := kafkatest.Dial(t, fronts["east"].Advertised("PLAINTEXT"))
+	c := kafkatest.Pipe(t, fronts["east"].Serve)
 	return east, west, func(values ...[]byte) {
 		var records []kafkatest.Record
 		for _, value := range values {
@@ -70,8 +71,9 @@ func (r *region) register(subject, text string, id int32) []byte {
 }
 
 func TestRecordsWaitWhileTheirIDIsAnotherSchemaThere(t *testing.T) {
+	t.Parallel()
 	for _, subject := range []string{"orders-value", "orders-key"} {
-		t.Run(subject, func(t *testing.T) {
+		bubble.Run(t, subject, func(t *testing.T) {
 			east, west, send := pairWithRegistries(t)
 			west.register("same", pointZXY, 6)
 			before := append(east.register(subject, pointZXY, 6), 0, 84, 14)
@@ -93,39 +95,42 @@ func TestRecordsWaitWhileTheirIDIsAnotherSchemaThere(t *testing.T) {
 }
 
 func TestAPulsarGetsRecordsWithVersionsInPlaceOfIDs(t *testing.T) {
-	east, west, send := pairWithRegistries(t)
-	disguise := func(c *pulsarpb.CommandConnected) {
-		c.ServerVersion, c.FeatureFlags.SupportsKafkaBatches = new("Pulsar Server"), nil
-	}
-	east.link.disguise.Store(&disguise)
-	east.link.cut(false)
-	number := []byte{0, 0, 0, 0, 0, 0, 0, 9}
-	old, fresh := east.register("orders-value", pointXY, 0), east.register("orders-value", pointZXY, 0)
-	var want []string
-	for i := range byte(120) { // more than are read at once
-		send(append(old, i&^1, 2))
-		send(append(old, i&^1, 4), append(fresh, 6, i&^1, 8))
-		east.publish("bare")
-		want = append(want, fmt.Sprintf("2 fields: [%d 2]", i&^1), fmt.Sprintf("3 fields: [0 %d 4]", i&^1),
-			fmt.Sprintf("3 fields: [6 %d 8]", i&^1), "bare")
-	}
-	send(number)
-	want = append(want, "undecodable "+base64.StdEncoding.EncodeToString(number))
-	east.link.cut(true)
-	east.awaitSent()
-
-	var got []string
-	for _, m := range west.messages(orders) {
-		switch s, _, err := west.client.Schema(t.Context(), orders, m.SchemaVersion); {
-		case m.Properties["kafka.undecodable"] != "":
-			got = append(got, "undecodable "+m.Properties["kafka.value"])
-		case err != nil:
-			got = append(got, string(m.Payload))
-		default:
-			got = append(got, fmt.Sprintf("%d fields: %v", map[string]int{pointXY: 2, pointZXY: 3}[string(s.Data)], m.Payload))
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		east, west, send := pairWithRegistries(t)
+		disguise := func(c *pulsarpb.CommandConnected) {
+			c.ServerVersion, c.FeatureFlags.SupportsKafkaBatches = new("Pulsar Server"), nil
 		}
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q,\nwant %q", got, want)
-	}
+		east.link.disguise.Store(&disguise)
+		east.link.cut(false)
+		number := []byte{0, 0, 0, 0, 0, 0, 0, 9}
+		old, fresh := east.register("orders-value", pointXY, 0), east.register("orders-value", pointZXY, 0)
+		var want []string
+		for i := range byte(120) { // more than are read at once
+			send(append(old, i&^1, 2))
+			send(append(old, i&^1, 4), append(fresh, 6, i&^1, 8))
+			east.publish("bare")
+			want = append(want, fmt.Sprintf("2 fields: [%d 2]", i&^1), fmt.Sprintf("3 fields: [0 %d 4]", i&^1),
+				fmt.Sprintf("3 fields: [6 %d 8]", i&^1), "bare")
+		}
+		send(number)
+		want = append(want, "undecodable "+base64.StdEncoding.EncodeToString(number))
+		east.link.cut(true)
+		east.awaitSent()
+
+		var got []string
+		for _, m := range west.messages(orders) {
+			switch s, _, err := west.client.Schema(t.Context(), orders, m.SchemaVersion); {
+			case m.Properties["kafka.undecodable"] != "":
+				got = append(got, "undecodable "+m.Properties["kafka.value"])
+			case err != nil:
+				got = append(got, string(m.Payload))
+			default:
+				got = append(got, fmt.Sprintf("%d fields: %v", map[string]int{pointXY: 2, pointZXY: 3}[string(s.Data)], m.Payload))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q,\nwant %q", got, want)
+		}
+	})
 }

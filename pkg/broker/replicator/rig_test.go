@@ -25,6 +25,7 @@ import (
 	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/loopback"
 	"geminga/pkg/topics/topicstats"
 	"geminga/rpc/pulsarpb"
 )
@@ -53,6 +54,7 @@ type region struct {
 
 // link is the network from one region to all others.
 type link struct {
+	net     *loopback.Net
 	down    atomic.Bool // connections are refused
 	deaf    atomic.Bool // what comes back is lost
 	stalled atomic.Bool // writes wait
@@ -76,7 +78,7 @@ func (l *link) dial(ctx context.Context, address string) (net.Conn, error) {
 	if l.down.Load() {
 		return nil, errors.New("the link is down")
 	}
-	socket, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	socket, err := l.net.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -155,11 +157,11 @@ func (l *link) cut(up bool) {
 // mesh starts regions that all replicate the namespace acme/shop to each other.
 func mesh(t *testing.T, n int, change ...func(*brokertest.Options)) []*region {
 	t.Helper()
-	t.Parallel()
 	names := []string{"east", "west", "north"}[:n]
 	var all []*region
 	for _, name := range names {
-		r := &region{t: t, name: name, bookies: bookietest.New(bookietest.Options{}), change: change}
+		r := &region{t: t, name: name, bookies: brokertest.Bookies(t), change: change}
+		r.link.net = loopback.Of(t)
 		r.start()
 		all = append(all, r)
 	}
@@ -185,7 +187,7 @@ func (r *region) setUp() {
 
 // wipe replaces the region by an empty one of the same name.
 func (r *region) wipe() {
-	r.bookies = bookietest.New(bookietest.Options{})
+	r.bookies = brokertest.Bookies(r.t)
 	r.crash()
 	r.setUp()
 }
@@ -212,13 +214,12 @@ func (r *region) start() {
 	handler := check[http.Handler](r.t)(admin.New(admin.Options{
 		Broker: admin.BrokerOf(r.broker.Server), Authenticator: r.broker.Options.Authenticator,
 	}))
-	r.web = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+	r.web = r.link.net.HTTP(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if intercept := r.intercept.Load(); intercept == nil || !(*intercept)(w, request) {
 			handler.ServeHTTP(w, request)
 		}
 	}))
-	r.t.Cleanup(r.web.Close)
-	r.client = check[*client.Client](r.t)(client.New(client.Options{URL: r.broker.Self().ServiceURL}))
+	r.client = check[*client.Client](r.t)(client.New(client.Options{URL: r.broker.Self().ServiceURL, Dial: r.link.net.Dial}))
 	r.t.Cleanup(r.client.Close)
 }
 

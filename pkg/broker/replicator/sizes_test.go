@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/kafkatest"
 	"geminga/rpc/pulsarpb"
 )
@@ -19,39 +20,46 @@ func (r *region) limit(most int) {
 }
 
 func TestWhateverATopicAcceptsFitsIntoATopicWithTheSameLimit(t *testing.T) {
-	east, west := pair(t)
-	for _, r := range []*region{west, east} {
-		r.call("PUT", ordersAPI, "")
-		r.limit(1000)
-	}
-	p := east.producer(client.ProducerOptions{})
-	var accepted []string
-	for size := 880; size <= 1000; size++ {
-		payload := strings.Repeat("x", size)
-		if _, err := p.Send(t.Context(), &client.Outgoing{Payload: []byte(payload)}); err != nil {
-			break
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		east, west := pair(t)
+		for _, r := range []*region{west, east} {
+			r.call("PUT", ordersAPI, "")
+			r.limit(1000)
 		}
-		accepted = append(accepted, payload)
-	}
-	if len(accepted) == 0 || len(accepted) > 120 {
-		t.Fatalf("%d messages are accepted", len(accepted))
-	}
-	east.awaitSent()
-	west.has(accepted...)
+		p := east.producer(client.ProducerOptions{})
+		var accepted []string
+		for size := 880; size <= 1000; size++ {
+			payload := strings.Repeat("x", size)
+			if _, err := p.Send(t.Context(), &client.Outgoing{Payload: []byte(payload)}); err != nil {
+				break
+			}
+			accepted = append(accepted, payload)
+		}
+		if len(accepted) == 0 || len(accepted) > 120 {
+			t.Fatalf("%d messages are accepted", len(accepted))
+		}
+		east.awaitSent()
+		west.has(accepted...)
+	})
 }
 
 func TestAPulsarsCopyMayExceedTheTopicsLimitByWhatReplicationAdds(t *testing.T) {
-	east := mesh(t, 1)[0]
-	east.must("PUT", ordersAPI, "")
-	east.limit(1000)
-	old := newPulsarReplicator(t, east.broker.Self().ServiceURL, orders, nil)
-	old.send("7:0", 1000, strings.Repeat("x", 990))
-	old.write(check[[]byte](t)(entryformat.AppendSection(nil, fromOld("7:1", 1000), make([]byte, 1500))), false,
-		client.ErrProducerClosed.Error())
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		east := mesh(t, 1)[0]
+		east.must("PUT", ordersAPI, "")
+		east.limit(1000)
+		old := newPulsarReplicator(t, east.broker.Self().ServiceURL, orders, nil)
+		old.send("7:0", 1000, strings.Repeat("x", 990))
+		old.write(check[[]byte](t)(entryformat.AppendSection(nil, fromOld("7:1", 1000), make([]byte, 1500))), false,
+			client.ErrProducerClosed.Error())
+	})
 }
 
 // A batch of many short records doubles its size when it is converted.
 func TestAKafkaBatchAtTheLimitFitsThroughTheLink(t *testing.T) {
+	t.Parallel()
 	var records []kafkatest.Record
 	var values [][]byte
 	var want []string
@@ -62,7 +70,7 @@ func TestAKafkaBatchAtTheLimitFitsThroughTheLink(t *testing.T) {
 	size := len(kafkatest.Batch(records, nil))
 	for _, limit := range []string{"topic", "broker"} {
 		for _, converted := range []bool{false, true} {
-			t.Run(fmt.Sprintf("limit=%s,converted=%t", limit, converted), func(t *testing.T) {
+			bubble.Run(t, fmt.Sprintf("limit=%s,converted=%t", limit, converted), func(t *testing.T) {
 				east, west, send := pairWithRegistries(t, func(o *brokertest.Options) {
 					if limit == "broker" {
 						o.MaxMessageSize = size

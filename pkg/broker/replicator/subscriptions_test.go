@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 )
 
 const billing = ordersAPI + "/subscription/billing"
@@ -69,8 +70,9 @@ func awaitQuiet(all ...*region) {
 }
 
 func TestConsumerChangesRegion(t *testing.T) {
+	t.Parallel()
 	for _, n := range []int{2, 3} {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
+		bubble.Run(t, fmt.Sprint(n), func(t *testing.T) {
 			all := mesh(t, n)
 			east, west := all[0], all[1]
 			east.replicateBilling()
@@ -104,74 +106,86 @@ func TestConsumerChangesRegion(t *testing.T) {
 }
 
 func TestSlowSubscriptionKeepsItsSnapshotsAcrossAnUnload(t *testing.T) {
-	east, west := pair(t)
-	east.must("PUT", billing, "")
-	east.publish("a", "b")
-	east.must("POST", billing+"/replicatedSubscriptionStatus", "true")
-	west.awaitBacklog(2)
-	brokertest.Eventually(t, "a snapshot", func() bool { return east.snapshots() > 0 })
-	east.must("PUT", ordersAPI+"/unload", "")
-	east.publish("c")
-	west.awaitBacklog(3)
-	east.consume(2)
-	west.awaitBacklog(1)
-	if text := east.must("GET", billing+"/replicatedSubscriptionStatus", ""); text != `{"`+orders+`":true}` {
-		t.Fatal(text)
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		east, west := pair(t)
+		east.must("PUT", billing, "")
+		east.publish("a", "b")
+		east.must("POST", billing+"/replicatedSubscriptionStatus", "true")
+		west.awaitBacklog(2)
+		brokertest.Eventually(t, "a snapshot", func() bool { return east.snapshots() > 0 })
+		east.must("PUT", ordersAPI+"/unload", "")
+		east.publish("c")
+		west.awaitBacklog(3)
+		east.consume(2)
+		west.awaitBacklog(1)
+		if text := east.must("GET", billing+"/replicatedSubscriptionStatus", ""); text != `{"`+orders+`":true}` {
+			t.Fatal(text)
+		}
+	})
 }
 
 // West's message has not reached east, so nothing that is acknowledged there may cover it.
 func TestUpdateSkipsNoMessageThatIsStillOnItsWay(t *testing.T) {
-	east, west := pair(t)
-	east.replicateBilling()
-	west.awaitBacklog(0)
-	west.must("POST", shopAPI+"/replicatorDispatchRate", `{"dispatchThrottlingRateInMsg":1,"ratePeriodInSecond":3600}`)
-	west.publish("w1")
-	east.consume(1)
-	west.awaitBacklog(0)
-	west.publish("w2", "w3", "w4")
-	east.publish("e")
-	east.awaitSent()
-	for got := ""; got != "e"; {
-		got = east.consume(1)[0]
-	}
-	awaitQuiet(east)
-	waiting, backlog := west.stats(ordersAPI).Replication["east"].ReplicationBacklog,
-		west.stats(ordersAPI).Subscriptions["billing"].MsgBacklog
-	if waiting < 2 || backlog < waiting {
-		t.Fatalf("%d entries are not in east, and the backlog is %d", waiting, backlog)
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		east, west := pair(t)
+		east.replicateBilling()
+		west.awaitBacklog(0)
+		west.must("POST", shopAPI+"/replicatorDispatchRate", `{"dispatchThrottlingRateInMsg":1,"ratePeriodInSecond":3600}`)
+		west.publish("w1")
+		east.consume(1)
+		west.awaitBacklog(0)
+		west.publish("w2", "w3", "w4")
+		east.publish("e")
+		east.awaitSent()
+		for got := ""; got != "e"; {
+			got = east.consume(1)[0]
+		}
+		awaitQuiet(east)
+		waiting, backlog := west.stats(ordersAPI).Replication["east"].ReplicationBacklog,
+			west.stats(ordersAPI).Subscriptions["billing"].MsgBacklog
+		if waiting < 2 || backlog < waiting {
+			t.Fatalf("%d entries are not in east, and the backlog is %d", waiting, backlog)
+		}
+	})
 }
 
 func TestRecreatedSubscriptionIsNotReplicated(t *testing.T) {
-	east, _ := pair(t, func(o *brokertest.Options) { o.Replication.NoSubscriptions = true })
-	east.replicateBilling()
-	east.must("DELETE", billing, "")
-	east.must("PUT", billing, "")
-	if text := east.must("GET", billing+"/replicatedSubscriptionStatus", ""); !strings.Contains(text, "false") {
-		t.Fatal(text)
-	}
-	east.refuses(400, "true or false", "POST", billing+"/replicatedSubscriptionStatus", "")
-	east.refuses(404, "", "POST", billing+"2/replicatedSubscriptionStatus", "true")
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		east, _ := pair(t, func(o *brokertest.Options) { o.Replication.NoSubscriptions = true })
+		east.replicateBilling()
+		east.must("DELETE", billing, "")
+		east.must("PUT", billing, "")
+		if text := east.must("GET", billing+"/replicatedSubscriptionStatus", ""); !strings.Contains(text, "false") {
+			t.Fatal(text)
+		}
+		east.refuses(400, "true or false", "POST", billing+"/replicatedSubscriptionStatus", "")
+		east.refuses(404, "", "POST", billing+"2/replicatedSubscriptionStatus", "true")
+	})
 }
 
 func TestAcknowledgeReplicated(t *testing.T) {
-	east, west := pair(t)
-	west.must("PUT", billing, "")
-	east.publish("a")
-	east.awaitSent()
-	west.publish("local")
-	mark := east.publish("b")
-	east.publish("c")
-	east.awaitSent()
-	for entry, want := range []string{`{"acknowledged":2,"reached":true}`, `{"acknowledged":0,"reached":true}`} {
-		if got := west.must("POST", billing+"/acknowledgeReplicated",
-			fmt.Sprintf(`{"cluster":"east","ledgerId":%d,"entryId":%d}`, mark.Ledger, mark.Entry)); got != want {
-			t.Fatalf("call %d: %s", entry, got)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		east, west := pair(t)
+		west.must("PUT", billing, "")
+		east.publish("a")
+		east.awaitSent()
+		west.publish("local")
+		mark := east.publish("b")
+		east.publish("c")
+		east.awaitSent()
+		for entry, want := range []string{`{"acknowledged":2,"reached":true}`, `{"acknowledged":0,"reached":true}`} {
+			if got := west.must("POST", billing+"/acknowledgeReplicated",
+				fmt.Sprintf(`{"cluster":"east","ledgerId":%d,"entryId":%d}`, mark.Ledger, mark.Entry)); got != want {
+				t.Fatalf("call %d: %s", entry, got)
+			}
 		}
-	}
-	west.refuses(400, "entryId", "POST", billing+"/acknowledgeReplicated", `{"cluster":"east"}`)
-	if got := west.consume(2); !slices.Equal(got, []string{"local", "c"}) {
-		t.Fatalf("%q", got)
-	}
+		west.refuses(400, "entryId", "POST", billing+"/acknowledgeReplicated", `{"cluster":"east"}`)
+		if got := west.consume(2); !slices.Equal(got, []string{"local", "c"}) {
+			t.Fatalf("%q", got)
+		}
+	})
 }

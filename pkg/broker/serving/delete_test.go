@@ -24,6 +24,7 @@ import (
 	"geminga/pkg/sys/jobs"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/topics/topic"
 	"geminga/rpc/pulsarpb"
 )
@@ -31,35 +32,37 @@ import (
 // A topic that is in use is deleted by force only; its producers and consumers are closed, and those that come back find
 // an empty one.
 func TestDeleteTopic(t *testing.T) {
-	s, cluster := brokertest.Start(t)
-	d, ctx := s.Services(), context.Background()
-	p := brokertest.Connect(t, s)
-	p.Producer(brokertest.Name(1), 1, "")
-	p.Publish(1, 0, "gone")
-	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 7})
-	n := brokertest.Parse(t, brokertest.Name(1))
-	brokertest.Steps(t, d.Topics.DeleteTopic(ctx, n, false), refusal.ErrInUse, d.Topics.DeleteTopic(ctx, n, true), nil)
-	told := []pulsarpb.BaseCommand_Type{}
-	for range 2 {
-		cmd, _, err := p.Frame()
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		s, cluster := brokertest.Start(t)
+		d, ctx := s.Services(), context.Background()
+		p := brokertest.Connect(t, s)
+		p.Producer(brokertest.Name(1), 1, "")
+		p.Publish(1, 0, "gone")
+		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 7})
+		n := brokertest.Parse(t, brokertest.Name(1))
+		brokertest.Steps(t, d.Topics.DeleteTopic(ctx, n, false), refusal.ErrInUse, d.Topics.DeleteTopic(ctx, n, true), nil)
+		told := []pulsarpb.BaseCommand_Type{}
+		for range 2 {
+			cmd, _, err := p.Frame()
+			if err != nil {
+				t.Fatal(err)
+			}
+			told = append(told, cmd.GetType())
 		}
-		told = append(told, cmd.GetType())
-	}
-	slices.Sort(told)
-	if !slices.Equal(told, []pulsarpb.BaseCommand_Type{pulsarpb.BaseCommand_CLOSE_PRODUCER, pulsarpb.BaseCommand_CLOSE_CONSUMER}) {
-		t.Errorf("told %v", told)
-	}
-	brokertest.NothingLeft(t, cluster)
-	brokertest.Steps(t, d.Topics.DeleteTopic(ctx, n, true), catalog.ErrNoSuchTopic)
-	p.Producer(brokertest.Name(1), 2, "")
-	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 8})
-	p.Publish(2, 0, "new")
-	p.Flow(8, 10)
-	if _, body := p.Receive(); body != "new" {
-		t.Errorf("got %q", body)
-	}
+		slices.Sort(told)
+		if !slices.Equal(told, []pulsarpb.BaseCommand_Type{pulsarpb.BaseCommand_CLOSE_PRODUCER, pulsarpb.BaseCommand_CLOSE_CONSUMER}) {
+			t.Errorf("told %v", told)
+		}
+		brokertest.NothingLeft(t, cluster)
+		brokertest.Steps(t, d.Topics.DeleteTopic(ctx, n, true), catalog.ErrNoSuchTopic)
+		p.Producer(brokertest.Name(1), 2, "")
+		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 8})
+		p.Publish(2, 0, "new")
+		p.Flow(8, 10)
+		if _, body := p.Receive(); body != "new" {
+			t.Errorf("got %q", body)
+		}
+	})
 }
 
 // TestDeleteTopicThatCannotBeOpened: its ledgers are in a group without a quorum, and a client wants it all the same. By force it
@@ -128,23 +131,25 @@ func TestDeleteTopicThatIsAskedForAllTheTime(t *testing.T) {
 
 // TestOpenWhileOthersAreDeleted: a topic that exists is opened although others are deleted all the time.
 func TestOpenWhileOthersAreDeleted(t *testing.T) {
-	s, _ := brokertest.Start(t)
-	brokertest.Connect(t, s).Producer(brokertest.Name(1), 1, "")
-	n, asked := brokertest.Parse(t, brokertest.Name(1)), 0
-	there := func(context.Context, naming.TopicName) (bool, error) {
-		asked++
-		if asked < 100 {
-			s.Topics.CountDeletion(brokertest.Name(1 + asked))
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t)
+		brokertest.Connect(t, s).Producer(brokertest.Name(1), 1, "")
+		n, asked := brokertest.Parse(t, brokertest.Name(1)), 0
+		there := func(context.Context, naming.TopicName) (bool, error) {
+			asked++
+			if asked < 100 {
+				s.Topics.CountDeletion(brokertest.Name(1 + asked))
+			}
+			return true, nil
 		}
-		return true, nil
-	}
-	_, err := jobs.Await(t.Context(), "open", func(done func(*serving.Loaded, error)) {
-		s.Topics.OpenIf(there, n, s.Owners.Owned(n), done)
+		_, err := jobs.Await(t.Context(), "open", func(done func(*serving.Loaded, error)) {
+			s.Topics.OpenIf(there, n, s.Owners.Owned(n), done)
+		})
+		brokertest.Steps(t, err, nil)
+		if asked > 2 {
+			t.Errorf("looked %d times whether it exists", asked)
+		}
 	})
-	brokertest.Steps(t, err, nil)
-	if asked > 2 {
-		t.Errorf("looked %d times whether it exists", asked)
-	}
 }
 
 // TestDeleteTopicThatCloses: by force it goes, too, as soon as it has closed.
@@ -218,184 +223,196 @@ func TestDeleteTopicWithoutItsGroup(t *testing.T) {
 }
 
 func TestDeletePartitions(t *testing.T) {
-	s, cluster := brokertest.Start(t)
-	d, ctx := s.Services(), context.Background()
-	n := brokertest.Parse(t, brokertest.Name(1))
-	remove := func(force bool) error {
-		return d.Catalog.DeletePartitions(ctx, n, func(p naming.TopicName) error { return d.Topics.DeleteTopic(ctx, p, force) })
-	}
-	brokertest.Steps(t, remove(false), catalog.ErrNoSuchTopic, d.Catalog.CreatePartitions(ctx, n, 3), nil)
-	p := brokertest.Connect(t, s)
-	p.Producer(n.WithPartition(1).String(), 1, "")
-	brokertest.Steps(t,
-		d.Topics.DeleteTopic(ctx, n, true), catalog.ErrPartitioned,
-		remove(false), refusal.ErrInUse,
-		remove(true), nil,
-		remove(true), catalog.ErrNoSuchTopic,
-	)
-	brokertest.NothingLeft(t, cluster)
+	bubble.Test(t, func(t *testing.T) {
+		s, cluster := brokertest.Start(t)
+		d, ctx := s.Services(), context.Background()
+		n := brokertest.Parse(t, brokertest.Name(1))
+		remove := func(force bool) error {
+			return d.Catalog.DeletePartitions(ctx, n, func(p naming.TopicName) error { return d.Topics.DeleteTopic(ctx, p, force) })
+		}
+		brokertest.Steps(t, remove(false), catalog.ErrNoSuchTopic, d.Catalog.CreatePartitions(ctx, n, 3), nil)
+		p := brokertest.Connect(t, s)
+		p.Producer(n.WithPartition(1).String(), 1, "")
+		brokertest.Steps(t,
+			d.Topics.DeleteTopic(ctx, n, true), catalog.ErrPartitioned,
+			remove(false), refusal.ErrInUse,
+			remove(true), nil,
+			remove(true), catalog.ErrNoSuchTopic,
+		)
+		brokertest.NothingLeft(t, cluster)
+	})
 }
 
 // TestDeletePartitionsBehindOneThatFails: one partition cannot be deleted. The others are, and the topic remains until all are.
 func TestDeletePartitionsBehindOneThatFails(t *testing.T) {
-	s, cluster := brokertest.Start(t)
-	d, ctx := s.Services(), context.Background()
-	n := brokertest.Parse(t, brokertest.Name(1))
-	brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, n, 3), nil)
-	p := brokertest.Connect(t, s)
-	for i := range 3 {
-		p.Producer(n.WithPartition(i).String(), uint64(i), "")
-	}
-	remove := func(fail error) error {
-		return d.Catalog.DeletePartitions(ctx, n, func(p naming.TopicName) error {
-			if p.Partition == 0 && fail != nil {
-				return fail
-			}
-			return d.Topics.DeleteTopic(ctx, p, true)
-		})
-	}
-	brokertest.Steps(t, remove(metastore.ErrNoOwner), metastore.ErrNoOwner)
-	left := brokertest.RecordsLeft(t, cluster.Client())
-	if !slices.Equal(left, []string{
-		topic.Key(n.WithPartition(0)), metadata.PartitionedKey(n.Tenant, n.Namespace, n.Domain, n.Local),
-	}) {
-		t.Errorf("left: %q", left)
-	}
-	brokertest.Steps(t, remove(nil), nil)
-	brokertest.NothingLeft(t, cluster)
+	bubble.Test(t, func(t *testing.T) {
+		s, cluster := brokertest.Start(t)
+		d, ctx := s.Services(), context.Background()
+		n := brokertest.Parse(t, brokertest.Name(1))
+		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, n, 3), nil)
+		p := brokertest.Connect(t, s)
+		for i := range 3 {
+			p.Producer(n.WithPartition(i).String(), uint64(i), "")
+		}
+		remove := func(fail error) error {
+			return d.Catalog.DeletePartitions(ctx, n, func(p naming.TopicName) error {
+				if p.Partition == 0 && fail != nil {
+					return fail
+				}
+				return d.Topics.DeleteTopic(ctx, p, true)
+			})
+		}
+		brokertest.Steps(t, remove(metastore.ErrNoOwner), metastore.ErrNoOwner)
+		left := brokertest.RecordsLeft(t, cluster.Client())
+		if !slices.Equal(left, []string{
+			topic.Key(n.WithPartition(0)), metadata.PartitionedKey(n.Tenant, n.Namespace, n.Domain, n.Local),
+		}) {
+			t.Errorf("left: %q", left)
+		}
+		brokertest.Steps(t, remove(nil), nil)
+		brokertest.NothingLeft(t, cluster)
+	})
 }
 
 // TestDeletePartitionsOfWhichAllFail: there may be ten thousand, and an administrator reads the answer.
 func TestDeletePartitionsOfWhichAllFail(t *testing.T) {
-	s, _ := brokertest.Start(t)
-	d, ctx := s.Services(), context.Background()
-	n := brokertest.Parse(t, brokertest.Name(1))
-	brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, n, 1000), nil)
-	err := d.Catalog.DeletePartitions(ctx, n, func(p naming.TopicName) error {
-		return fmt.Errorf("%s: %w", p, metastore.ErrNoOwner)
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t)
+		d, ctx := s.Services(), context.Background()
+		n := brokertest.Parse(t, brokertest.Name(1))
+		brokertest.Steps(t, d.Catalog.CreatePartitions(ctx, n, 1000), nil)
+		err := d.Catalog.DeletePartitions(ctx, n, func(p naming.TopicName) error {
+			return fmt.Errorf("%s: %w", p, metastore.ErrNoOwner)
+		})
+		brokertest.Steps(t, err, metastore.ErrNoOwner)
+		if lines := strings.Split(err.Error(), "\n"); len(lines) != 6 || lines[5] != "and 995 others" {
+			t.Errorf("%d lines, the last is %q", len(lines), lines[len(lines)-1])
+		}
 	})
-	brokertest.Steps(t, err, metastore.ErrNoOwner)
-	if lines := strings.Split(err.Error(), "\n"); len(lines) != 6 || lines[5] != "and 995 others" {
-		t.Errorf("%d lines, the last is %q", len(lines), lines[len(lines)-1])
-	}
 }
 
 func TestSubscriptionsOfAdministrators(t *testing.T) {
-	s, _ := brokertest.Start(t)
-	d, ctx := s.Services(), context.Background()
-	n := brokertest.Parse(t, brokertest.Name(1))
-	p := brokertest.Connect(t, s)
-	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "b", Id: 1})
-	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "a", Id: 2})
-	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "reader", Id: 3, Transient: true})
-	if got, err := d.Subscriptions.ListSubscriptions(ctx, n); err != nil || !slices.Equal(got, []string{"a", "b"}) {
-		t.Errorf("%q, %v", got, err)
-	}
-	brokertest.Steps(t,
-		d.Subscriptions.DeleteSubscription(ctx, n, "a", false), refusal.ErrConsumerBusy,
-		d.Subscriptions.DeleteSubscription(ctx, n, "a", true), nil,
-		d.Subscriptions.DeleteSubscription(ctx, n, "a", true), refusal.ErrNoSubscription,
-		d.Subscriptions.DeleteSubscription(ctx, brokertest.Parse(t, brokertest.Name(2)), "a", true), catalog.ErrNoSuchTopic,
-	)
-	p.Expect(pulsarpb.BaseCommand_CLOSE_CONSUMER)
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t)
+		d, ctx := s.Services(), context.Background()
+		n := brokertest.Parse(t, brokertest.Name(1))
+		p := brokertest.Connect(t, s)
+		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "b", Id: 1})
+		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "a", Id: 2})
+		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "reader", Id: 3, Transient: true})
+		if got, err := d.Subscriptions.ListSubscriptions(ctx, n); err != nil || !slices.Equal(got, []string{"a", "b"}) {
+			t.Errorf("%q, %v", got, err)
+		}
+		brokertest.Steps(t,
+			d.Subscriptions.DeleteSubscription(ctx, n, "a", false), refusal.ErrConsumerBusy,
+			d.Subscriptions.DeleteSubscription(ctx, n, "a", true), nil,
+			d.Subscriptions.DeleteSubscription(ctx, n, "a", true), refusal.ErrNoSubscription,
+			d.Subscriptions.DeleteSubscription(ctx, brokertest.Parse(t, brokertest.Name(2)), "a", true), catalog.ErrNoSuchTopic,
+		)
+		p.Expect(pulsarpb.BaseCommand_CLOSE_CONSUMER)
+	})
 }
 
 // Topics that are deleted while clients make them anew are either gone or whole: nobody hangs, and every message that
 // has its receipt after the last deletion is there.
 func TestDeleteWhileTopicsAreMade(t *testing.T) {
-	s, _ := brokertest.Start(t)
-	d, ctx := s.Services(), context.Background()
-	n := brokertest.Parse(t, brokertest.Name(1))
-	brokertest.Connect(t, s).Lookup(brokertest.Name(1))
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for range 100 {
-			_ = d.Topics.DeleteTopic(ctx, n, true)
-		}
-	})
-	for i := range 2 {
-		c := brokertest.Connect(t, s)
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t)
+		d, ctx := s.Services(), context.Background()
+		n := brokertest.Parse(t, brokertest.Name(1))
+		brokertest.Connect(t, s).Lookup(brokertest.Name(1))
+		var wg sync.WaitGroup
 		wg.Go(func() {
-			for j := range 50 {
-				c.Send(brokertest.ProducerCommand(brokertest.Name(1), uint64(j), *c.Id(), fmt.Sprint("p", i)))
-				for answered := false; !answered; {
-					cmd, _, err := c.Frame()
-					if err != nil {
-						t.Error(err)
-						return
-					}
-					answered = cmd.GetType() == pulsarpb.BaseCommand_PRODUCER_SUCCESS || cmd.GetType() == pulsarpb.BaseCommand_ERROR
-				}
+			for range 100 {
+				_ = d.Topics.DeleteTopic(ctx, n, true)
 			}
 		})
-	}
-	wg.Wait()
-	_ = d.Topics.DeleteTopic(ctx, n, true)
-	p := brokertest.Connect(t, s)
-	p.Producer(brokertest.Name(1), 1, "")
-	id := p.Publish(1, 0, "here")
-	e, err := d.Messages.ReadEntry(ctx, n, int64(id.GetLedgerId()), int64(id.GetEntryId()))
-	if err != nil || string(e.Body) != "here" || e.Metadata.GetProducerName() != "p" || e.Metadata.GetPublishTime() != 1 ||
-		e.Metadata.NumMessagesInBatch != nil {
-		t.Errorf("%+v, %v", e, err)
-	}
-	_, err = d.Messages.ReadEntry(ctx, n, int64(id.GetLedgerId()), 1)
-	brokertest.Steps(t, err, refusal.ErrNoEntry)
-	_, err = d.Messages.ReadEntry(ctx, brokertest.Parse(t, brokertest.Name(2)), 0, 0)
-	brokertest.Steps(t, err, catalog.ErrNoSuchTopic)
+		for i := range 2 {
+			c := brokertest.Connect(t, s)
+			wg.Go(func() {
+				for j := range 50 {
+					c.Send(brokertest.ProducerCommand(brokertest.Name(1), uint64(j), *c.Id(), fmt.Sprint("p", i)))
+					for answered := false; !answered; {
+						cmd, _, err := c.Frame()
+						if err != nil {
+							t.Error(err)
+							return
+						}
+						answered = cmd.GetType() == pulsarpb.BaseCommand_PRODUCER_SUCCESS || cmd.GetType() == pulsarpb.BaseCommand_ERROR
+					}
+				}
+			})
+		}
+		wg.Wait()
+		_ = d.Topics.DeleteTopic(ctx, n, true)
+		p := brokertest.Connect(t, s)
+		p.Producer(brokertest.Name(1), 1, "")
+		id := p.Publish(1, 0, "here")
+		e, err := d.Messages.ReadEntry(ctx, n, int64(id.GetLedgerId()), int64(id.GetEntryId()))
+		if err != nil || string(e.Body) != "here" || e.Metadata.GetProducerName() != "p" || e.Metadata.GetPublishTime() != 1 ||
+			e.Metadata.NumMessagesInBatch != nil {
+			t.Errorf("%+v, %v", e, err)
+		}
+		_, err = d.Messages.ReadEntry(ctx, n, int64(id.GetLedgerId()), 1)
+		brokertest.Steps(t, err, refusal.ErrNoEntry)
+		_, err = d.Messages.ReadEntry(ctx, brokertest.Parse(t, brokertest.Name(2)), 0, 0)
+		brokertest.Steps(t, err, catalog.ErrNoSuchTopic)
+	})
 }
 
 func TestNamespaces(t *testing.T) {
-	s, _ := brokertest.Start(t)
-	d, ctx := s.Services(), context.Background()
-	ns := func(text string) naming.NamespaceName {
-		n, err := naming.ParseNamespaceName(text)
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t)
+		d, ctx := s.Services(), context.Background()
+		ns := func(text string) naming.NamespaceName {
+			n, err := naming.ParseNamespaceName(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return n
 		}
-		return n
-	}
-	brokertest.Steps(t,
-		d.Namespaces.CreateNamespace(ctx, ns("acme/one"), nil), catalog.ErrNoTenant,
-		d.Tenants.CreateTenant(ctx, "acme", []byte("null")), nil,
-		d.Tenants.CreateTenant(ctx, "acme", nil), catalog.ErrTenantExists,
-		d.Tenants.CreateTenant(ctx, "public", nil), catalog.ErrTenantExists,
-		d.Tenants.CreateTenant(ctx, "a b/c", nil), catalog.ErrInvalidName,
-		d.Namespaces.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"x":1}`)), policy.ErrNotSupported,
-		d.Namespaces.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"deleted":false}`)), nil,
-		d.Namespaces.CreateNamespace(ctx, ns("acme/one"), nil), catalog.ErrNamespaceExists,
-		d.Namespaces.CreateNamespace(ctx, ns("acme/two"), []byte(`[]`)), catalog.ErrBadPolicies,
-		d.Namespaces.CreateNamespace(ctx, ns("acme/two"), []byte("null")), nil,
-		d.Namespaces.DeleteNamespace(ctx, ns("acme/three")), catalog.ErrNoNamespace,
-	)
-	topicName := "persistent://acme/one/t"
-	p := brokertest.Connect(t, s)
-	p.Producer(topicName, 1, "")
-	if n := s.Owners.KnownBundles(ns("acme/one")); n != 3 {
-		t.Errorf("%d bundles", n)
-	}
-	if got, err := d.Tenants.ListNamespaces(ctx, "acme"); err != nil || !slices.Equal(got, []string{"acme/one", "acme/two"}) {
-		t.Errorf("%q, %v", got, err)
-	}
-	if got, err := d.Policies.NamespacePolicies(ctx, ns("acme/one")); err != nil ||
-		!strings.Contains(string(got), `"numBundles":3}`) {
-		t.Errorf("%s, %v", got, err)
-	}
-	_, noTopics := d.TopicLists.NamespaceTopics(ctx, ns("acme/three"))
-	brokertest.Steps(t,
-		noTopics, catalog.ErrNoNamespace,
-		d.Namespaces.DeleteNamespace(ctx, ns("acme/one")), catalog.ErrNamespaceNotEmpty,
-		d.Topics.DeleteTopic(ctx, brokertest.Parse(t, topicName), true), nil,
-		d.Namespaces.DeleteNamespace(ctx, ns("acme/one")), nil,
-		d.Namespaces.DeleteNamespace(ctx, ns("acme/one")), catalog.ErrNoNamespace,
-	)
-	if got, err := d.Tenants.ListNamespaces(ctx, "acme"); err != nil || !slices.Equal(got, []string{"acme/two"}) {
-		t.Errorf("%q, %v", got, err)
-	}
-	brokertest.Steps(t, d.Namespaces.CreateNamespace(ctx, ns("acme/one"), nil), nil)
-	if got, err := d.Tenants.ListTenants(ctx); err != nil || !slices.Equal(got, []string{"acme", "public", "pulsar"}) {
-		t.Errorf("%q, %v", got, err)
-	}
+		brokertest.Steps(t,
+			d.Namespaces.CreateNamespace(ctx, ns("acme/one"), nil), catalog.ErrNoTenant,
+			d.Tenants.CreateTenant(ctx, "acme", []byte("null")), nil,
+			d.Tenants.CreateTenant(ctx, "acme", nil), catalog.ErrTenantExists,
+			d.Tenants.CreateTenant(ctx, "public", nil), catalog.ErrTenantExists,
+			d.Tenants.CreateTenant(ctx, "a b/c", nil), catalog.ErrInvalidName,
+			d.Namespaces.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"x":1}`)), policy.ErrNotSupported,
+			d.Namespaces.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"deleted":false}`)), nil,
+			d.Namespaces.CreateNamespace(ctx, ns("acme/one"), nil), catalog.ErrNamespaceExists,
+			d.Namespaces.CreateNamespace(ctx, ns("acme/two"), []byte(`[]`)), catalog.ErrBadPolicies,
+			d.Namespaces.CreateNamespace(ctx, ns("acme/two"), []byte("null")), nil,
+			d.Namespaces.DeleteNamespace(ctx, ns("acme/three")), catalog.ErrNoNamespace,
+		)
+		topicName := "persistent://acme/one/t"
+		p := brokertest.Connect(t, s)
+		p.Producer(topicName, 1, "")
+		if n := s.Owners.KnownBundles(ns("acme/one")); n != 3 {
+			t.Errorf("%d bundles", n)
+		}
+		if got, err := d.Tenants.ListNamespaces(ctx, "acme"); err != nil || !slices.Equal(got, []string{"acme/one", "acme/two"}) {
+			t.Errorf("%q, %v", got, err)
+		}
+		if got, err := d.Policies.NamespacePolicies(ctx, ns("acme/one")); err != nil ||
+			!strings.Contains(string(got), `"numBundles":3}`) {
+			t.Errorf("%s, %v", got, err)
+		}
+		_, noTopics := d.TopicLists.NamespaceTopics(ctx, ns("acme/three"))
+		brokertest.Steps(t,
+			noTopics, catalog.ErrNoNamespace,
+			d.Namespaces.DeleteNamespace(ctx, ns("acme/one")), catalog.ErrNamespaceNotEmpty,
+			d.Topics.DeleteTopic(ctx, brokertest.Parse(t, topicName), true), nil,
+			d.Namespaces.DeleteNamespace(ctx, ns("acme/one")), nil,
+			d.Namespaces.DeleteNamespace(ctx, ns("acme/one")), catalog.ErrNoNamespace,
+		)
+		if got, err := d.Tenants.ListNamespaces(ctx, "acme"); err != nil || !slices.Equal(got, []string{"acme/two"}) {
+			t.Errorf("%q, %v", got, err)
+		}
+		brokertest.Steps(t, d.Namespaces.CreateNamespace(ctx, ns("acme/one"), nil), nil)
+		if got, err := d.Tenants.ListTenants(ctx); err != nil || !slices.Equal(got, []string{"acme", "public", "pulsar"}) {
+			t.Errorf("%q, %v", got, err)
+		}
+	})
 }
 
 // TestOneBrokerClears: a group does not answer, and a deleted topic has left a ledger there. One of two brokers has it deleted,

@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -94,77 +95,83 @@ func TestInactiveTopicIsWantedAgain(t *testing.T) {
 // Topics that clients make have partitions if the rules say so; topics that exist are what they are. A client may ask
 // without making anything.
 func TestAutoPartitions(t *testing.T) {
-	s, _ := brokertest.Start(t)
-	p := brokertest.Connect(t, s)
-	p.Producer(brokertest.Name(1), 1, "")
-	s.Change(func(o *broker.Options) {
-		o.Rules = catalog.TopicRules{AutoPartitioned: true, DefaultPartitions: 3, InactiveCheck: time.Hour}
-	})
-	for _, step := range []struct {
-		topic  string
-		create bool
-		want   int
-	}{
-		{brokertest.Name(1), true, 0},
-		{brokertest.Name(2), false, -1},
-		{brokertest.Name(2), false, -1},
-		{brokertest.Name(2), true, 3},
-		{brokertest.Name(2), true, 3},
-		{brokertest.Name(2), false, 3},
-		{brokertest.Name(2) + "-partition-1", true, 0},
-		{brokertest.Name(2) + "-partition-1", false, 0},
-		{brokertest.Name(2) + "-partition-3", false, -1},
-		{"non-persistent://public/default/x", true, 0},
-		{"non-persistent://public/default/x", false, 0},
-	} {
-		if got := p.Partitions(step.topic, step.create); got != step.want {
-			t.Errorf("%+v: %d", step, got)
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t)
+		p := brokertest.Connect(t, s)
+		p.Producer(brokertest.Name(1), 1, "")
+		s.Change(func(o *broker.Options) {
+			o.Rules = catalog.TopicRules{AutoPartitioned: true, DefaultPartitions: 3, InactiveCheck: time.Hour}
+		})
+		for _, step := range []struct {
+			topic  string
+			create bool
+			want   int
+		}{
+			{brokertest.Name(1), true, 0},
+			{brokertest.Name(2), false, -1},
+			{brokertest.Name(2), false, -1},
+			{brokertest.Name(2), true, 3},
+			{brokertest.Name(2), true, 3},
+			{brokertest.Name(2), false, 3},
+			{brokertest.Name(2) + "-partition-1", true, 0},
+			{brokertest.Name(2) + "-partition-1", false, 0},
+			{brokertest.Name(2) + "-partition-3", false, -1},
+			{"non-persistent://public/default/x", true, 0},
+			{"non-persistent://public/default/x", false, 0},
+		} {
+			if got := p.Partitions(step.topic, step.create); got != step.want {
+				t.Errorf("%+v: %d", step, got)
+			}
 		}
-	}
-	n, err := s.Services().Catalog.Partitions(context.Background(), brokertest.Parse(t, brokertest.Name(2)))
-	if err != nil || n != 3 {
-		t.Errorf("%d partitions, %v", n, err)
-	}
+		n, err := s.Services().Catalog.Partitions(context.Background(), brokertest.Parse(t, brokertest.Name(2)))
+		if err != nil || n != 3 {
+			t.Errorf("%d partitions, %v", n, err)
+		}
+	})
 }
 
 // With allowAutoTopicCreation=false clients make no topic, but they can use the partitions of those that exist, also for the
 // first time.
 func TestNoAutoTopics(t *testing.T) {
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) {
-		o.Rules = catalog.TopicRules{DisableAutoTopicCreation: true, AutoPartitioned: true}
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t, func(o *brokertest.Options) {
+			o.Rules = catalog.TopicRules{DisableAutoTopicCreation: true, AutoPartitioned: true}
+		})
+		p := brokertest.Connect(t, s)
+		if err := s.Services().Catalog.CreatePartitions(t.Context(), brokertest.Parse(t, brokertest.Name(1)), 2); err != nil {
+			t.Fatal(err)
+		}
+		for topic, want := range map[string]int{
+			brokertest.Name(1): 2, brokertest.Name(1) + "-partition-1": 0, brokertest.Name(1) + "-partition-2": -1, brokertest.Name(2): -1,
+		} {
+			if got := p.Partitions(topic, true); got != want {
+				t.Errorf("%s: %d partitions instead of %d", topic, got, want)
+			}
+		}
+		p.Producer(brokertest.Name(1)+"-partition-1", 1, "")
+		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1) + "-partition-0", Name: "s", Id: 1})
+		for i, topic := range []string{brokertest.Name(1) + "-partition-2", brokertest.Name(2)} {
+			p.Lookup(topic)
+			refused := p.Fails(brokertest.Subscribing{Topic: topic, Name: "s", Id: uint64(2 + i)}.Command(p.Id()))
+			if refused.GetError() != pulsarpb.ServerError_TopicNotFound {
+				t.Errorf("%s: %v", topic, refused)
+			}
+		}
 	})
-	p := brokertest.Connect(t, s)
-	if err := s.Services().Catalog.CreatePartitions(t.Context(), brokertest.Parse(t, brokertest.Name(1)), 2); err != nil {
-		t.Fatal(err)
-	}
-	for topic, want := range map[string]int{
-		brokertest.Name(1): 2, brokertest.Name(1) + "-partition-1": 0, brokertest.Name(1) + "-partition-2": -1, brokertest.Name(2): -1,
-	} {
-		if got := p.Partitions(topic, true); got != want {
-			t.Errorf("%s: %d partitions instead of %d", topic, got, want)
-		}
-	}
-	p.Producer(brokertest.Name(1)+"-partition-1", 1, "")
-	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1) + "-partition-0", Name: "s", Id: 1})
-	for i, topic := range []string{brokertest.Name(1) + "-partition-2", brokertest.Name(2)} {
-		p.Lookup(topic)
-		refused := p.Fails(brokertest.Subscribing{Topic: topic, Name: "s", Id: uint64(2 + i)}.Command(p.Id()))
-		if refused.GetError() != pulsarpb.ServerError_TopicNotFound {
-			t.Errorf("%s: %v", topic, refused)
-		}
-	}
 }
 
 // With allowAutoSubscriptionCreation=false a durable subscription is not made; readers need none.
 func TestNoAutoSubscription(t *testing.T) {
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Rules.DisableAutoSubscriptionCreation = true })
-	p := brokertest.Connect(t, s)
-	p.Lookup(brokertest.Name(1))
-	refused := p.Fails(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1}.Command(p.Id()))
-	if refused.GetError() != pulsarpb.ServerError_SubscriptionNotFound {
-		t.Errorf("%v", refused)
-	}
-	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "reader", Id: 2, Transient: true})
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Rules.DisableAutoSubscriptionCreation = true })
+		p := brokertest.Connect(t, s)
+		p.Lookup(brokertest.Name(1))
+		refused := p.Fails(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1}.Command(p.Id()))
+		if refused.GetError() != pulsarpb.ServerError_SubscriptionNotFound {
+			t.Errorf("%v", refused)
+		}
+		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "reader", Id: 2, Transient: true})
+	})
 }
 
 // TestInactiveTopicWithoutItsGroup: a group has no quorum when a topic is deleted because nobody uses it, and nobody comes back

@@ -118,12 +118,14 @@ func TestTopicLoadsWait(t *testing.T) {
 
 // Consumers of a topic that opened after its bundle had gone would wait on a broker that gets no messages.
 func TestNoTopicOpensInAnUnloadedBundle(t *testing.T) {
-	s, _ := brokertest.Start(t, brokertest.OneBundle)
-	d, n := s.Services(), brokertest.Parse(t, brokertest.Name(1))
-	b, err := d.Lookups.Acquire(t.Context(), n)
-	brokertest.Steps(t, err, nil, d.Bundles.UnloadBundle(t.Context(), n.NamespaceName(), brokertest.WholeRange, ""), nil)
-	_, err = jobs.Await(t.Context(), "open", func(done func(*serving.Loaded, error)) { s.Topics.Open(n, b, done) })
-	brokertest.Steps(t, err, ownership.ErrMoved)
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t, brokertest.OneBundle)
+		d, n := s.Services(), brokertest.Parse(t, brokertest.Name(1))
+		b, err := d.Lookups.Acquire(t.Context(), n)
+		brokertest.Steps(t, err, nil, d.Bundles.UnloadBundle(t.Context(), n.NamespaceName(), brokertest.WholeRange, ""), nil)
+		_, err = jobs.Await(t.Context(), "open", func(done func(*serving.Loaded, error)) { s.Topics.Open(n, b, done) })
+		brokertest.Steps(t, err, ownership.ErrMoved)
+	})
 }
 
 func (s slowCommits) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
@@ -137,17 +139,19 @@ type slowCommits struct {
 
 // The clients of a deleted topic ask for each of its partitions again and again.
 func TestAskingForATopicThatDoesNotExistLogsNoWarning(t *testing.T) {
-	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	brokertest.Steps(t, err, nil)
-	t.Cleanup(func() { _ = log.Close() })
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) {
-		o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	bubble.Test(t, func(t *testing.T) {
+		log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+		brokertest.Steps(t, err, nil)
+		t.Cleanup(func() { _ = log.Close() })
+		s, _ := brokertest.Start(t, func(o *brokertest.Options) {
+			o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		})
+		p := brokertest.Connect(t, s)
+		if code := p.Refusal(brokertest.Name(1) + "-partition-0"); code != pulsarpb.ServerError_TopicNotFound {
+			t.Errorf("the producer is refused with %v", code)
+		}
+		if warnings, err := os.ReadFile(log.Name()); len(warnings) > 0 || err != nil {
+			t.Errorf("the log has %q (%v)", warnings, err)
+		}
 	})
-	p := brokertest.Connect(t, s)
-	if code := p.Refusal(brokertest.Name(1) + "-partition-0"); code != pulsarpb.ServerError_TopicNotFound {
-		t.Errorf("the producer is refused with %v", code)
-	}
-	if warnings, err := os.ReadFile(log.Name()); len(warnings) > 0 || err != nil {
-		t.Errorf("the log has %q (%v)", warnings, err)
-	}
 }

@@ -119,27 +119,29 @@ func unackedOf(s *brokertest.Broker, i int) int {
 
 // While options change, topics open: each has the last ones in the end.
 func TestTopicSettingsRaceWithOpening(t *testing.T) {
-	s, _ := brokertest.Start(t)
-	p := brokertest.Connect(t, s)
-	const topics = 40
-	var wg sync.WaitGroup
-	last := s.Options.Topic
-	wg.Go(func() {
-		for i := range 200 {
-			last.MaxProducersPerTopic = 1 + i%2
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t)
+		p := brokertest.Connect(t, s)
+		const topics = 40
+		var wg sync.WaitGroup
+		last := s.Options.Topic
+		wg.Go(func() {
+			for i := range 200 {
+				last.MaxProducersPerTopic = 1 + i%2
+				s.Change(func(options *broker.Options) { options.Topic = last })
+			}
+			last.MaxProducersPerTopic = 1
 			s.Change(func(options *broker.Options) { options.Topic = last })
+		})
+		for i := range topics {
+			p.Producer(brokertest.Name(i), uint64(i), "")
 		}
-		last.MaxProducersPerTopic = 1
-		s.Change(func(options *broker.Options) { options.Topic = last })
+		wg.Wait()
+		for i := range topics {
+			e := p.Fails(brokertest.ProducerCommand(brokertest.Name(i), uint64(100+i), *p.Id(), ""))
+			if e.GetError() != pulsarpb.ServerError_ProducerBusy {
+				t.Errorf("topic %d: %v", i, e)
+			}
+		}
 	})
-	for i := range topics {
-		p.Producer(brokertest.Name(i), uint64(i), "")
-	}
-	wg.Wait()
-	for i := range topics {
-		e := p.Fails(brokertest.ProducerCommand(brokertest.Name(i), uint64(100+i), *p.Id(), ""))
-		if e.GetError() != pulsarpb.ServerError_ProducerBusy {
-			t.Errorf("topic %d: %v", i, e)
-		}
-	}
 }

@@ -7,11 +7,14 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/loopback"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -24,18 +27,21 @@ type twoBrokers struct {
 
 func startTwoBrokers(t *testing.T, changes ...func(*brokertest.Options)) *twoBrokers {
 	c, bookies, members := &twoBrokers{t: t}, memoryBookies(t), &brokertest.FixedMembers{}
+	for group := range ledger.GroupID(3) {
+		bookies.Delay(group+1, time.Millisecond) // or latencies are zero in virtual time
+	}
 	bookies.Transact(metadata.Txn{}.Then(metadata.Put(metadata.UUIDKey, []byte("uuid"))))
 	for i := range c.brokers {
-		port := httptest.NewUnstartedServer(nil)
+		port := loopback.Of(t).HTTP(nil)
 		c.brokers[i] = brokertest.StartOn(t, bookies, func(o *brokertest.Options) {
-			o.ID, o.Members, o.AdvertisedWebURL = fmt.Sprint("broker-", i), members, "http://"+port.Listener.Addr().String()
+			o.ID, o.Members, o.AdvertisedWebURL = fmt.Sprint("broker-", i), members, port.URL
+			o.Scalable.Peers, o.Transactions.Peers = port.Client(), port.Client()
 			for _, change := range changes {
 				change(o)
 			}
 		})
-		c.ports[i], port.Config.Handler = port, newHandler(t, Options{Broker: BrokerOf(c.brokers[i].Server)})
-		port.Start()
-		t.Cleanup(port.Close)
+		c.ports[i], port.Config.Handler = port, newHandler(t, Options{Broker: BrokerOf(c.brokers[i].Server), Client: port.Client()})
+		t.Cleanup(port.Close) // before its broker
 	}
 	members.Set(c.brokers[0].Self(), c.brokers[1].Self())
 	return c

@@ -13,6 +13,7 @@ import (
 
 	"geminga/pkg/frontend/admin/functions"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 )
 
 const enrich = "/admin/v3/packages/function/public/default/enrich"
@@ -44,17 +45,18 @@ func noise(n int) string {
 }
 
 func TestPackagesComeBackByteForByte(t *testing.T) {
-	c := startTwoBrokers(t)
-	for i, file := range []string{"x", "\xff\xfea\x00", "\xef\xbb\xbf\r\n", noise(512 << 10), noise(512<<10 + 1), noise(9 << 20)} {
-		path := fmt.Sprint(enrich, "/v%20", i)
-		c.upload(path, 0, "204", "file", file, "metadata", `{"description":"first","createTime":5}`)
-		if got := c.must("GET", path, ""); string(got) != file {
-			t.Errorf("%d bytes have come back as %d others", len(file), len(got))
+	bubble.Test(t, func(t *testing.T) {
+		c := startTwoBrokers(t)
+		for i, file := range []string{"x", "\xff\xfea\x00", "\xef\xbb\xbf\r\n", noise(512 << 10), noise(512<<10 + 1), noise(9 << 20)} {
+			path := fmt.Sprint(enrich, "/v%20", i)
+			c.upload(path, 0, "204", "file", file, "metadata", `{"description":"first","createTime":5}`)
+			if got := c.must("GET", path, ""); string(got) != file {
+				t.Errorf("%d bytes have come back as %d others", len(file), len(got))
+			}
 		}
-	}
-	c.upload(enrich+"-more/1", 0, "204", "metadata", "{}", "file", "y")
-	c.upload(enrich+"/v%200", 0, "409 exists already", "file", "another")
-	c.answers(`
+		c.upload(enrich+"-more/1", 0, "204", "metadata", "{}", "file", "y")
+		c.upload(enrich+"/v%200", 0, "409 exists already", "file", "another")
+		c.answers(`
 		GET ` + enrich + `/v%200 => 200 x
 		GET /admin/v3/packages/FUNCTION/public/default => 200 ["enrich-more","enrich"]
 		GET /admin/v3/packages/sink/public/default => 200 []
@@ -69,23 +71,26 @@ func TestPackagesComeBackByteForByte(t *testing.T) {
 		DELETE ` + enrich + `/v%200 => 404
 		GET ` + enrich + `/v%200 => 404
 		GET ` + enrich + ` => 200 ["v 1","v 2","v 3","v 4","v 5"]`)
+	})
 }
 
 func TestNoPartOfAnUploadBecomesAPackage(t *testing.T) {
-	c := startTwoBrokers(t, func(o *brokertest.Options) { o.Packages.MaxMiB = 1 })
-	for _, cut := range []int{5, 30, 66, 67, 68, 69, 70, 100, 600 << 10} {
-		c.upload(enrich+"/1", cut, "400 cut short", "file", noise(1<<20))
-	}
-	c.upload(enrich+"/1", 0, "413 packagesMaxSizeMB is 1", "file", noise(1<<20+1))
-	c.upload(enrich+"/1", 0, "400 is empty", "file", "")
-	c.upload(enrich+"/1", 0, "400 no part with the name file", "metadata", "{}")
-	c.upload(enrich+"/1", 0, "400 one part file", "file", "a", "file", "b")
-	c.upload(enrich+"/1", 0, "400 metadata must be JSON", "file", "a", "metadata", "{")
-	c.upload("/admin/v3/packages/function/public/missing/a/1", 0, "404", "file", "a")
-	c.answers(`
+	bubble.Test(t, func(t *testing.T) {
+		c := startTwoBrokers(t, func(o *brokertest.Options) { o.Packages.MaxMiB = 1 })
+		for _, cut := range []int{5, 30, 66, 67, 68, 69, 70, 100, 600 << 10} {
+			c.upload(enrich+"/1", cut, "400 cut short", "file", noise(1<<20))
+		}
+		c.upload(enrich+"/1", 0, "413 packagesMaxSizeMB is 1", "file", noise(1<<20+1))
+		c.upload(enrich+"/1", 0, "400 is empty", "file", "")
+		c.upload(enrich+"/1", 0, "400 no part with the name file", "metadata", "{}")
+		c.upload(enrich+"/1", 0, "400 one part file", "file", "a", "file", "b")
+		c.upload(enrich+"/1", 0, "400 metadata must be JSON", "file", "a", "metadata", "{")
+		c.upload("/admin/v3/packages/function/public/missing/a/1", 0, "404", "file", "a")
+		c.answers(`
 		POST ` + enrich + `/1 text => 400
 		GET ` + enrich + ` => 200 []`)
-	c.upload(enrich+"/1", 0, "204", "file", noise(1<<20))
+		c.upload(enrich+"/1", 0, "204", "file", noise(1<<20))
+	})
 }
 
 func TestWhoReachesTheWorker(t *testing.T) {

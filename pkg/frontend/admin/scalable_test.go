@@ -10,6 +10,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 )
 
 var scalablePaths = strings.NewReplacer("$SEG", pathAdmin+"/segment/public/default", "$S", pathAdmin+"/scalable/public/default")
@@ -19,7 +20,8 @@ func ofScalable(script string) string {
 }
 
 func TestScalableRoutes(t *testing.T) {
-	startTwoBrokers(t).answers(ofScalable(`
+	bubble.Test(t, func(t *testing.T) {
+		startTwoBrokers(t).answers(ofScalable(`
 		GET $S/x => 404
 		PUT $S/x?numInitialSegments=0 => 412
 		PUT $S/x-partition-1 => 412
@@ -74,10 +76,12 @@ func TestScalableRoutes(t *testing.T) {
 		DELETE $S/x => 204
 		DELETE $S/x => 404
 		PUT $T/x => 204`))
+	})
 }
 
 func TestScalableTopicsAreNotReplicated(t *testing.T) {
-	startTwoBrokers(t).answers(ofScalable(`
+	bubble.Test(t, func(t *testing.T) {
+		startTwoBrokers(t).answers(ofScalable(`
 		PUT /admin/v2/clusters/west {"serviceUrl":"http://127.0.0.1:1","brokerServiceUrl":"pulsar://127.0.0.1:1"} => 200
 		POST /admin/v2/tenants/public {"allowedClusters":["standalone","west"]} => 204
 		PUT $S/x => 204
@@ -86,6 +90,7 @@ func TestScalableTopicsAreNotReplicated(t *testing.T) {
 		DELETE $S/x => 204
 		POST $N/replication ["standalone","west"] => 200
 		PUT $S/x => 405`))
+	})
 }
 
 // fillSegments publishes a message to each active segment of a topic.
@@ -115,63 +120,67 @@ func (c *twoBrokers) wantBacklog(local, want string) {
 }
 
 func TestAScalableTopicIsListedOffloadedAndRestoredAsOne(t *testing.T) {
-	c, _, _ := startWithStores(t)
-	c.answers(ofScalable(`
+	bubble.Test(t, func(t *testing.T) {
+		c, _, _ := startWithStores(t)
+		c.answers(ofScalable(`
 		PUT $S/x?numInitialSegments=2 => 204
 		PUT $S/x/subscriptions/s => 204`))
-	c.fillSegments("x")
-	c.must("POST", ofScalable("$S/x/split/0"), "")
-	c.fillSegments("x")
-	c.wantBacklog("x", "4 5 [0 1]")
-	rows := get[inventory.TopicPage](c, "$G/topics?fresh=true").Topics
-	if len(rows) != 1 || rows[0].Name != "topic://public/default/x" || rows[0].Segments != 3 || rows[0].Backlog != 5 {
-		t.Errorf("the list of topics is %+v", rows)
-	}
-
-	sealed := ofScalable("$SEG/x%2F0000-7fff-0")
-	c.must("PUT", sealed+"/unload", "")
-	c.must("PUT", sealed+"/offload", `{"ledgerId":1000000,"entryId":0}`)
-	brokertest.Eventually(t, "the sealed segment is offloaded", func() bool {
-		return get[scalableapi.SegmentStats](c, ofScalable("$S/x/segments/0/stats")).OffloadedStorageSize > 0
-	})
-
-	taken := c.runJob(`{"kind":"backup"}`)
-	restore := func(as string) string {
-		const request = `{"kind":"restore","backup":%q,"only":"topic://public/default/x","as":"topic://public/default/%s"}`
-		return c.runJob(fmt.Sprintf(request, taken.Backup.ID, as)).Error
-	}
-	c.must("PUT", ofScalable("$S/unused"), "")
-	for _, used := range []string{"x", "unused"} {
-		if failure := restore(used); !strings.Contains(failure, "would overwrite") {
-			t.Errorf("a restore over %s: %q", used, failure)
+		c.fillSegments("x")
+		c.must("POST", ofScalable("$S/x/split/0"), "")
+		c.fillSegments("x")
+		c.wantBacklog("x", "4 5 [0 1]")
+		rows := get[inventory.TopicPage](c, "$G/topics?fresh=true").Topics
+		if len(rows) != 1 || rows[0].Name != "topic://public/default/x" || rows[0].Segments != 3 || rows[0].Backlog != 5 {
+			t.Errorf("the list of topics is %+v", rows)
 		}
-	}
-	if failure := taken.Error + restore("y") + restore("y"); failure != "" {
-		t.Fatal(failure)
-	}
-	c.wantBacklog("y", "4 5 [0 1]")
-	c.fillSegments("y")
-	c.wantBacklog("y", "4 8 [0 1]")
+
+		sealed := ofScalable("$SEG/x%2F0000-7fff-0")
+		c.must("PUT", sealed+"/unload", "")
+		c.must("PUT", sealed+"/offload", `{"ledgerId":1000000,"entryId":0}`)
+		brokertest.Eventually(t, "the sealed segment is offloaded", func() bool {
+			return get[scalableapi.SegmentStats](c, ofScalable("$S/x/segments/0/stats")).OffloadedStorageSize > 0
+		})
+
+		taken := c.runJob(`{"kind":"backup"}`)
+		restore := func(as string) string {
+			const request = `{"kind":"restore","backup":%q,"only":"topic://public/default/x","as":"topic://public/default/%s"}`
+			return c.runJob(fmt.Sprintf(request, taken.Backup.ID, as)).Error
+		}
+		c.must("PUT", ofScalable("$S/unused"), "")
+		for _, used := range []string{"x", "unused"} {
+			if failure := restore(used); !strings.Contains(failure, "would overwrite") {
+				t.Errorf("a restore over %s: %q", used, failure)
+			}
+		}
+		if failure := taken.Error + restore("y") + restore("y"); failure != "" {
+			t.Fatal(failure)
+		}
+		c.wantBacklog("y", "4 5 [0 1]")
+		c.fillSegments("y")
+		c.wantBacklog("y", "4 8 [0 1]")
+	})
 }
 
 func TestScalableTopicsGoWithTheirTenant(t *testing.T) {
-	c := startTwoBrokers(t, func(o *brokertest.Options) { o.Rules.ForceDeleteNamespaces, o.Rules.ForceDeleteTenants = true, true })
-	c.answers(ofScalable(`
+	bubble.Test(t, func(t *testing.T) {
+		c := startTwoBrokers(t, func(o *brokertest.Options) { o.Rules.ForceDeleteNamespaces, o.Rules.ForceDeleteTenants = true, true })
+		c.answers(ofScalable(`
 		PUT $S/x?numInitialSegments=4 => 204
 		DELETE $N => 409
 		PUT $S/x/subscriptions/s => 204
 		POST $S/x/permissions/clerk ["produce"] => 204
 		PUT $T/old/partitions 2 => 204
 		POST $S/old/migrate => 204`))
-	c.fillSegments("x")
-	c.must("DELETE", pathAdmin+"/tenants/public?force=true", "")
-	for _, prefix := range []string{
-		metadata.ScalablePrefix, metadata.TopicsPrefix, metadata.CursorsPrefix, metadata.PartitionedPrefix, metadata.TopicPoliciesPrefix,
-	} {
-		if left, err := c.brokers[0].Metadata.List(t.Context(), prefix); len(left) > 0 || err != nil {
-			t.Errorf("%v is left: %v", left, err)
+		c.fillSegments("x")
+		c.must("DELETE", pathAdmin+"/tenants/public?force=true", "")
+		for _, prefix := range []string{
+			metadata.ScalablePrefix, metadata.TopicsPrefix, metadata.CursorsPrefix, metadata.PartitionedPrefix, metadata.TopicPoliciesPrefix,
+		} {
+			if left, err := c.brokers[0].Metadata.List(t.Context(), prefix); len(left) > 0 || err != nil {
+				t.Errorf("%v is left: %v", left, err)
+			}
 		}
-	}
+	})
 }
 
 func TestGrantsAndACLsOfAScalableTopicReachItsSegments(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/backups/tiering"
 	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storetest"
 	"geminga/pkg/topics/topicstats"
 )
@@ -80,10 +81,11 @@ func TestOnlySuperusersReachBackups(t *testing.T) {
 }
 
 func TestAPolicyOnlyChoosesAmongTheStores(t *testing.T) {
-	c, _, _ := startWithStores(t)
-	c.must("PUT", "$T/t", "")
-	for _, path := range []string{"$N/offloadPolicies", "$T/t/offloadPolicies"} {
-		c.answers(strings.ReplaceAll(`
+	bubble.Test(t, func(t *testing.T) {
+		c, _, _ := startWithStores(t)
+		c.must("PUT", "$T/t", "")
+		for _, path := range []string{"$N/offloadPolicies", "$T/t/offloadPolicies"} {
+			c.answers(strings.ReplaceAll(`
 			POST @ {"managedLedgerOffloadBucket":"near"} => 204
 			POST @ {"s3ManagedLedgerOffloadBucket":"archive","s3ManagedLedgerOffloadServiceEndpoint":"http://127.0.0.1:1"} => 204
 			POST @ {"s3ManagedLedgerOffloadBucket":"far","s3ManagedLedgerOffloadCredentialSecret":"PLANTED"} => 204
@@ -92,52 +94,56 @@ func TestAPolicyOnlyChoosesAmongTheStores(t *testing.T) {
 			POST @ {"s3ManagedLedgerOffloadBucket":"archive","s3ManagedLedgerOffloadServiceEndpoint":"http://127.0.0.1:2"} => 412
 			POST @ {"managedLedgerOffloadThresholdInBytes":"1G"} => 412
 			GET @ => 200 {"s3ManagedLedgerOffloadBucket":"far"}`, "@", path))
-	}
-	c.answers(`PUT $N-new {"offload_policies":{"s3ManagedLedgerOffloadBucket":"mine"}} => 412`)
+		}
+		c.answers(`PUT $N-new {"offload_policies":{"s3ManagedLedgerOffloadBucket":"mine"}} => 412`)
+	})
 }
 
 func TestOffloadingOnRequest(t *testing.T) {
-	c, near, far := startWithStores(t)
-	c.must("PUT", "$T/t/subscription/s", "")
-	c.must("POST", "$T/t/offloadPolicies", `{"s3ManagedLedgerOffloadBucket":"archive"}`)
-	c.publish("t", 3)
-	c.answers(`
+	bubble.Test(t, func(t *testing.T) {
+		c, near, far := startWithStores(t)
+		c.must("PUT", "$T/t/subscription/s", "")
+		c.must("POST", "$T/t/offloadPolicies", `{"s3ManagedLedgerOffloadBucket":"archive"}`)
+		c.publish("t", 3)
+		c.answers(`
 		PUT $T/t/unload => 204
 		GET $T/t/offload => 200 {"status":"NOT_RUN"
 		PUT $T/t/offload {} => 400
 		PUT $T/missing/offload {"ledgerId":9} => 404`)
-	request := func(status string) (answer processStatus) {
-		c.must("PUT", "$T/t/offload", `{"ledgerId":1000000,"entryId":0}`)
-		brokertest.Eventually(t, "the status is "+status, func() bool {
-			answer = get[processStatus](c, "$T/t/offload")
-			return answer.Status == status
-		})
-		return answer
-	}
+		request := func(status string) (answer processStatus) {
+			c.must("PUT", "$T/t/offload", `{"ledgerId":1000000,"entryId":0}`)
+			brokertest.Eventually(t, "the status is "+status, func() bool {
+				answer = get[processStatus](c, "$T/t/offload")
+				return answer.Status == status
+			})
+			return answer
+		}
 
-	far.Always(storetest.Refuses)
-	failed, stats := request("ERROR"), get[topicstats.Topic](c, "$T/t/stats")
-	if !strings.Contains(failed.LastError, "403") || !strings.Contains(stats.OffloadError, "403") || stats.OffloadedStorageSize != 0 {
-		t.Errorf("with a store that refuses: %+v, %+v", failed, stats.Offload)
-	}
+		far.Always(storetest.Refuses)
+		failed, stats := request("ERROR"), get[topicstats.Topic](c, "$T/t/stats")
+		if !strings.Contains(failed.LastError, "403") || !strings.Contains(stats.OffloadError, "403") || stats.OffloadedStorageSize != 0 {
+			t.Errorf("with a store that refuses: %+v, %+v", failed, stats.Offload)
+		}
 
-	far.SetFaults(nil)
-	request("SUCCESS")
-	stats = get[topicstats.Topic](c, "$T/t/stats")
-	if stats.StorageSize == 0 || stats.OffloadedStorageSize != stats.StorageSize || stats.OffloadError != "" {
-		t.Errorf("of %d bytes: %+v", stats.StorageSize, stats.Offload)
-	}
-	if ledgers := get[struct{ Ledgers []struct{ Offloaded bool } }](c, "$T/t/internalStats").Ledgers; !ledgers[0].Offloaded {
-		t.Errorf("the ledgers are %+v", ledgers)
-	}
-	if len(far.Keys("ledgers/")) != 1 || len(near.Keys("")) != 0 {
-		t.Errorf("the policy's store has %q, and the other %q", far.Keys(""), near.Keys(""))
-	}
+		far.SetFaults(nil)
+		request("SUCCESS")
+		stats = get[topicstats.Topic](c, "$T/t/stats")
+		if stats.StorageSize == 0 || stats.OffloadedStorageSize != stats.StorageSize || stats.OffloadError != "" {
+			t.Errorf("of %d bytes: %+v", stats.StorageSize, stats.Offload)
+		}
+		if ledgers := get[struct{ Ledgers []struct{ Offloaded bool } }](c, "$T/t/internalStats").Ledgers; !ledgers[0].Offloaded {
+			t.Errorf("the ledgers are %+v", ledgers)
+		}
+		if len(far.Keys("ledgers/")) != 1 || len(near.Keys("")) != 0 {
+			t.Errorf("the policy's store has %q, and the other %q", far.Keys(""), near.Keys(""))
+		}
+	})
 }
 
 func TestBadRequestsOnBackups(t *testing.T) {
-	c, _, _ := startWithStores(t)
-	c.answers(`
+	bubble.Test(t, func(t *testing.T) {
+		c, _, _ := startWithStores(t)
+		c.answers(`
 		POST $G/backups/jobs => 400
 		POST $G/backups/jobs {"kind":"copy"} => 400
 		POST $G/backups/jobs {"kind":"restore"} => 400
@@ -148,25 +154,28 @@ func TestBadRequestsOnBackups(t *testing.T) {
 		GET $G/backups?store=other => 412
 		GET $G/backups/jobs/none => 404
 		GET $G/backups => 200 {"store":"near","cluster":"uuid","backups":[],"holds":[]}`)
+	})
 }
 
 func TestEveryBrokerTellsOfBackups(t *testing.T) {
-	c, near, _ := startWithStores(t)
-	c.must("PUT", "$T/t/subscription/s", "")
-	c.publish("t", 3)
-	taken := c.runJob(`{"kind":"backup"}`)
-	if taken.Error != "" || taken.Backup.Partitions != 1 {
-		t.Fatalf("%+v", taken)
-	}
-	near.Always(storetest.Refuses)
-	if failed := c.runJob(`{"kind":"backup"}`); !strings.Contains(failed.Error, "403") {
-		t.Errorf("with a store that refuses: %+v", failed)
-	}
-	if status := get[backup.Status](c, "$G/backups/status"); status.Last.ID != taken.Backup.ID || status.LastError == "" {
-		t.Errorf("the status is %+v", status)
-	}
-	brokertest.Eventually(t, "the overview has the age of the backup, and the failure", func() bool {
-		shown := get[overview.Cluster](c, "$G/overview")
-		return shown.Backups.Last == taken.Backup.Time.UnixMilli() && strings.Contains(fmt.Sprint(shown.Warnings), "403")
+	bubble.Test(t, func(t *testing.T) {
+		c, near, _ := startWithStores(t)
+		c.must("PUT", "$T/t/subscription/s", "")
+		c.publish("t", 3)
+		taken := c.runJob(`{"kind":"backup"}`)
+		if taken.Error != "" || taken.Backup.Partitions != 1 {
+			t.Fatalf("%+v", taken)
+		}
+		near.Always(storetest.Refuses)
+		if failed := c.runJob(`{"kind":"backup"}`); !strings.Contains(failed.Error, "403") {
+			t.Errorf("with a store that refuses: %+v", failed)
+		}
+		if status := get[backup.Status](c, "$G/backups/status"); status.Last.ID != taken.Backup.ID || status.LastError == "" {
+			t.Errorf("the status is %+v", status)
+		}
+		brokertest.Eventually(t, "the overview has the age of the backup, and the failure", func() bool {
+			shown := get[overview.Cluster](c, "$G/overview")
+			return shown.Backups.Last == taken.Backup.Time.UnixMilli() && strings.Contains(fmt.Sprint(shown.Warnings), "403")
+		})
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -136,15 +137,17 @@ func TestAProxysClientLearnsWhyItIsRefused(t *testing.T) {
 }
 
 func TestCommandsWaitForAuthentication(t *testing.T) {
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) {
-		o.Authenticator, _ = auth.New(auth.Options{Providers: []auth.Provider{shortTokens{}}})
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t, func(o *brokertest.Options) {
+			o.Authenticator, _ = auth.New(auth.Options{Providers: []auth.Provider{shortTokens{}}})
+		})
+		p := brokertest.Dial(t, s)
+		p.Write(append(tokenConnect("alice", true), brokertest.LookupFrame(t)...))
+		p.Expect(pulsarpb.BaseCommand_CONNECTED)
+		p.Expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE)
+		p.Producer(brokertest.Name(1), 1, "")
+		p.Publish(1, 0, strings.Repeat("x", 2*pulsar.MaxAuthFrame))
 	})
-	p := brokertest.Dial(t, s)
-	p.Write(append(tokenConnect("alice", true), brokertest.LookupFrame(t)...))
-	p.Expect(pulsarpb.BaseCommand_CONNECTED)
-	p.Expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE)
-	p.Producer(brokertest.Name(1), 1, "")
-	p.Publish(1, 0, strings.Repeat("x", 2*pulsar.MaxAuthFrame))
 }
 
 func TestExpiryOnAnOpenConnection(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -226,20 +227,22 @@ func TestHandshakeRules(t *testing.T) {
 
 func TestDeadlines(t *testing.T) {
 	t.Parallel()
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) {
-		o.Pulsar.HandshakeTimeout, o.KeepAliveInterval = 50*time.Millisecond, 50*time.Millisecond
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t, func(o *brokertest.Options) {
+			o.Pulsar.HandshakeTimeout, o.KeepAliveInterval = 50*time.Millisecond, 50*time.Millisecond
+		})
+		silent := brokertest.Dial(t, s)
+		silent.Closed() // no CONNECT
+		p := brokertest.Connect(t, s)
+		for range 2 {
+			p.Expect(pulsarpb.BaseCommand_PING)
+			p.Write(protocol.AppendPong(nil))
+		}
+		if cmd, _, err := p.Frame(); err != nil || cmd.GetType() != pulsarpb.BaseCommand_PING {
+			t.Fatalf("%v, %v", cmd, err)
+		}
+		p.Closed() // no PONG
 	})
-	silent := brokertest.Dial(t, s)
-	silent.Closed() // no CONNECT
-	p := brokertest.Connect(t, s)
-	for range 2 {
-		p.Expect(pulsarpb.BaseCommand_PING)
-		p.Write(protocol.AppendPong(nil))
-	}
-	if cmd, _, err := p.Frame(); err != nil || cmd.GetType() != pulsarpb.BaseCommand_PING {
-		t.Fatalf("%v, %v", cmd, err)
-	}
-	p.Closed() // no PONG
 }
 
 func TestBadChecksum(t *testing.T) {

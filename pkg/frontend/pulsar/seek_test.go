@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -21,64 +22,66 @@ func seekTo(p *brokertest.Peer, consumer uint64, to *pulsarpb.MessageIdData) *pu
 
 // A client that seeks is told to subscribe again before it gets its SUCCESS; then it reads from there.
 func TestSeek(t *testing.T) {
-	s, _ := brokertest.Start(t)
-	p := brokertest.Connect(t, s)
-	p.Producer(brokertest.Name(1), 1, "")
-	var ids []*pulsarpb.MessageIdData
-	for i := range 5 {
-		ids = append(ids, p.Publish(1, uint64(i), fmt.Sprint(i)))
-	}
-	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "time", Id: 9, Latest: true})
-	for at, first := range map[uint64]string{0: "0", 1: "0", 2: ""} { // all were published at 1
-		cmd := seekTo(p, 9, nil)
-		cmd.Seek.MessagePublishTime = &at
-		p.Send(cmd)
-		p.Expect(pulsarpb.BaseCommand_CLOSE_CONSUMER)
-		p.Expect(pulsarpb.BaseCommand_SUCCESS)
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t)
+		p := brokertest.Connect(t, s)
+		p.Producer(brokertest.Name(1), 1, "")
+		var ids []*pulsarpb.MessageIdData
+		for i := range 5 {
+			ids = append(ids, p.Publish(1, uint64(i), fmt.Sprint(i)))
+		}
 		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "time", Id: 9, Latest: true})
-		if first == "" {
-			continue
-		}
-		p.Flow(9, 1)
-		if _, body := p.Receive(); body != first {
-			t.Errorf("time %d: %s instead of %s", at, body, first)
-		}
-	}
-	latest := &pulsarpb.MessageIdData{LedgerId: proto.Uint64(math.MaxInt64), EntryId: proto.Uint64(math.MaxInt64)}
-	earliest := &pulsarpb.MessageIdData{LedgerId: proto.Uint64(math.MaxUint64), EntryId: proto.Uint64(math.MaxUint64)}
-	for _, transient := range []bool{false, true} {
-		sub := brokertest.Subscribing{
-			Topic: brokertest.Name(1), Name: fmt.Sprint("s", transient), Id: 7, Latest: true, Transient: transient,
-		}
-		p.Subscribe(sub)
-		for _, x := range []struct {
-			to    *pulsarpb.MessageIdData
-			first string
-		}{{ids[2], "2"}, {earliest, "0"}, {latest, ""}} {
-			p.Send(seekTo(p, 7, x.to))
+		for at, first := range map[uint64]string{0: "0", 1: "0", 2: ""} { // all were published at 1
+			cmd := seekTo(p, 9, nil)
+			cmd.Seek.MessagePublishTime = &at
+			p.Send(cmd)
 			p.Expect(pulsarpb.BaseCommand_CLOSE_CONSUMER)
 			p.Expect(pulsarpb.BaseCommand_SUCCESS)
-			p.Subscribe(sub)
-			p.Flow(7, 1)
-			if x.first == "" {
+			p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "time", Id: 9, Latest: true})
+			if first == "" {
 				continue
 			}
-			if _, body := p.Receive(); body != x.first {
-				t.Errorf("%s instead of %s", body, x.first)
+			p.Flow(9, 1)
+			if _, body := p.Receive(); body != first {
+				t.Errorf("time %d: %s instead of %s", at, body, first)
 			}
 		}
-		p.Succeeds(&pulsarpb.BaseCommand{
-			Type:          pulsarpb.BaseCommand_CLOSE_CONSUMER.Enum(),
-			CloseConsumer: &pulsarpb.CommandCloseConsumer{ConsumerId: proto.Uint64(7), RequestId: p.Id()},
-		})
-	}
-	if got := p.Fails(seekTo(p, 7, earliest)).GetError(); got != pulsarpb.ServerError_MetadataError {
-		t.Errorf("closed consumer: %v", got)
-	}
-	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 7})
-	if got := p.Fails(seekTo(p, 7, nil)).GetError(); got != pulsarpb.ServerError_NotAllowedError {
-		t.Errorf("nowhere: %v", got)
-	}
+		latest := &pulsarpb.MessageIdData{LedgerId: proto.Uint64(math.MaxInt64), EntryId: proto.Uint64(math.MaxInt64)}
+		earliest := &pulsarpb.MessageIdData{LedgerId: proto.Uint64(math.MaxUint64), EntryId: proto.Uint64(math.MaxUint64)}
+		for _, transient := range []bool{false, true} {
+			sub := brokertest.Subscribing{
+				Topic: brokertest.Name(1), Name: fmt.Sprint("s", transient), Id: 7, Latest: true, Transient: transient,
+			}
+			p.Subscribe(sub)
+			for _, x := range []struct {
+				to    *pulsarpb.MessageIdData
+				first string
+			}{{ids[2], "2"}, {earliest, "0"}, {latest, ""}} {
+				p.Send(seekTo(p, 7, x.to))
+				p.Expect(pulsarpb.BaseCommand_CLOSE_CONSUMER)
+				p.Expect(pulsarpb.BaseCommand_SUCCESS)
+				p.Subscribe(sub)
+				p.Flow(7, 1)
+				if x.first == "" {
+					continue
+				}
+				if _, body := p.Receive(); body != x.first {
+					t.Errorf("%s instead of %s", body, x.first)
+				}
+			}
+			p.Succeeds(&pulsarpb.BaseCommand{
+				Type:          pulsarpb.BaseCommand_CLOSE_CONSUMER.Enum(),
+				CloseConsumer: &pulsarpb.CommandCloseConsumer{ConsumerId: proto.Uint64(7), RequestId: p.Id()},
+			})
+		}
+		if got := p.Fails(seekTo(p, 7, earliest)).GetError(); got != pulsarpb.ServerError_MetadataError {
+			t.Errorf("closed consumer: %v", got)
+		}
+		p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 7})
+		if got := p.Fails(seekTo(p, 7, nil)).GetError(); got != pulsarpb.ServerError_NotAllowedError {
+			t.Errorf("nowhere: %v", got)
+		}
+	})
 }
 
 // A consumer that is back before its seek is stored gets no answer, and so no message, before the seek's SUCCESS.
