@@ -54,8 +54,14 @@ type source struct {
 	fset *token.FileSet
 }
 
+// parsed has the files of each directory, since all tests read the same ones.
+var parsed = map[string][]source{}
+
 func parsePackage(t *testing.T, dir string) []source {
 	t.Helper()
+	if files, ok := parsed[dir]; ok {
+		return files
+	}
 	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		t.Fatal(err)
@@ -69,6 +75,7 @@ func parsePackage(t *testing.T, dir string) []source {
 		}
 		out = append(out, source{name, strings.HasSuffix(name, "_test.go"), f, fset})
 	}
+	parsed[dir] = out
 	return out
 }
 
