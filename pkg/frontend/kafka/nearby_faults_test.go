@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
 )
 
@@ -24,7 +25,7 @@ func TestAnOwnerThatIsCutOffEndsItsLinks(t *testing.T) {
 		expect(t, "the consumer that waits", await(t, c, 1, time.Second), "error 6")
 		expect(t, "a new consumer", await(t, z.dial(2), 0, time.Second), "error 6")
 		z.broker(1).Ingress.SetCutOff(false)
-		time.Sleep(2 * time.Second)
+		brokertest.Elapse(2 * time.Second)
 		expect(t, "afterwards", await(t, c, 0, time.Second), "end 1 0=0")
 	})
 }

@@ -7,13 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
 )
 
 // servedFor returns how long the owner serves a consumer before it sends it to broker 2.
 func servedFor(t *testing.T, c *kafkatest.Client, offset int64) time.Duration {
 	t.Helper()
-	for began := time.Now(); time.Since(began) < time.Hour; time.Sleep(5 * time.Second) {
+	for began := time.Now(); time.Since(began) < time.Hour; brokertest.Elapse(5 * time.Second) {
 		req := poll(offset)
 		req.MaxWaitMillis = 0
 		if got := outcome(t, c, req); got == "go to 2" {
@@ -49,7 +50,7 @@ func TestAConsumerThatDoesNotReachItsBrokerIsServedByTheOwner(t *testing.T) {
 			expect(t, "at first", servedFor(t, consumer, 0), time.Duration(0))
 			var stays []time.Duration
 			for range 3 {
-				time.Sleep(c.timeout)
+				brokertest.Elapse(c.timeout)
 				if c.reconnects {
 					consumer = z.reconnect(consumer)
 				}
@@ -67,7 +68,7 @@ func TestAConsumerThatLosesItsBrokerOnTheWayIsServedByTheOwner(t *testing.T) {
 			expect(t, "at first", servedFor(t, consumer, 0), time.Duration(0))
 			z.waitingNearby() // and then its packets are lost
 			z.write()
-			time.Sleep(30 * time.Second)
+			brokertest.Elapse(30 * time.Second)
 			if reconnects {
 				consumer = z.reconnect(consumer)
 			}
@@ -98,7 +99,7 @@ func TestOtherConsumersOfTheSameNameAreSentToTheirBroker(t *testing.T) {
 		expect(t, "the first", servedFor(t, first, 0), time.Duration(0))
 		expect(t, "one beside it", servedFor(t, second, 0), time.Duration(0))
 		_ = z.waitingNearby().Conn.Close()
-		time.Sleep(time.Minute)
+		brokertest.Elapse(time.Minute)
 		expect(t, "its next run, from the same offset", servedFor(t, z.reconnect(second), 0), time.Duration(0))
 	})
 }

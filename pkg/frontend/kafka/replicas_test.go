@@ -22,13 +22,13 @@ func TestADeadBrokerStaysAReplicaThatIsOffline(t *testing.T) {
 		expect(t, "at first", z.replicasAt(1), "replicas [1 2 3] in sync [1 2 3] offline []")
 		z.drop(2)
 		for _, later := range []time.Duration{0, time.Minute, 20 * time.Minute} {
-			time.Sleep(later)
+			brokertest.Elapse(later)
 			expect(t, "without the broker", z.replicasAt(1), "replicas [1 2 3] in sync [1 3] offline [2]")
 			expect(t, "at the other broker", z.replicasAt(3), z.replicasAt(1))
 			expect(t, "a consumer in its rack", outcome(t, z.dial(1), poll(0)), "end 0")
 		}
 		brokertest.Steps(t, z.broker(1).roster.Forget(t.Context(), "broker2"), nil)
-		time.Sleep(time.Second)
+		brokertest.Elapse(time.Second)
 		expect(t, "when it is forgotten", z.replicasAt(1), "replicas [1 3] in sync [1 3] offline []")
 	})
 }
@@ -60,11 +60,11 @@ func TestAnotherBrokerTakesThePlaceOfOneThatStaysAway(t *testing.T) {
 			before := metadataOf(z.writer, "t", false).Partitions[0].Replicas
 			z.drop(2)
 			z.broker(2).roster.Leave(t.Context())
-			time.Sleep(9 * time.Minute)
+			brokertest.Elapse(9 * time.Minute)
 			if p := metadataOf(z.writer, "t", false).Partitions[0]; !slices.Equal(p.Replicas, before) || len(p.ISR) != 2 {
 				t.Errorf("%s: the replicas were %v, and the partition is %+v", racks, before, p)
 			}
-			time.Sleep(2 * time.Minute)
+			brokertest.Elapse(2 * time.Minute)
 			expect(t, racks, z.replicasAt(1), want)
 		})
 	}
@@ -92,7 +92,7 @@ func TestOnlyJavasConsumersAreToldOfADeadBroker(t *testing.T) {
 		expect(t, "Java's producer", named("apache-kafka-java", false, topic), "ac")
 		expect(t, "a list of the brokers", named("apache-kafka-java", true), "ac")
 		expect(t, "another consumer", named("sarama", true, topic), "ac")
-		time.Sleep(11 * time.Minute)
+		brokertest.Elapse(11 * time.Minute)
 		expect(t, "much later", named("apache-kafka-java", true, topic), "ac")
 	})
 }

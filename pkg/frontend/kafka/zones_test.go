@@ -114,7 +114,7 @@ func inZones(t *testing.T, racks string, test func(*testing.T, *zones), change .
 				metadataOf(z.writer, "t", true)
 				listOffset(z.writer, "t", -1)
 			}
-			time.Sleep(time.Second)
+			brokertest.Elapse(time.Second)
 		}
 		test(t, z)
 	})
