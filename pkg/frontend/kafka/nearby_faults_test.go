@@ -1,9 +1,11 @@
 package kafka_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"geminga/pkg/observe/traffic"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
 )
@@ -39,5 +41,69 @@ func TestALinkEndsWhenItsOwnerIsGivenUp(t *testing.T) {
 		z.writer = z.dial(2)
 		z.write()
 		expect(t, "at the new owner", await(t, c, 1, time.Second), "end 2 1=1")
+	})
+}
+
+func TestALinkThatGoesSilentSendsItsConsumersToTheOwner(t *testing.T) {
+	for _, direction := range []string{"to the owner", "from the owner"} {
+		inZones(t, "ab", func(t *testing.T, z *zones) {
+			c, lost := z.waitingNearby(), &z.broker(1).deaf
+			if direction == "from the owner" {
+				lost = &z.broker(1).mute
+			}
+			lost.shut()
+			var got []string
+			for range 4 {
+				got = append(got, await(t, c, 1, 4*time.Second))
+			}
+			expect(t, "without packets "+direction, strings.Join(got, ", "), "error 6, error 6, error 6, go to 1")
+		})
+	}
+}
+
+// reload makes the owner read t from the bookies.
+func (z *zones) reload() {
+	brokertest.Steps(z.t, z.broker(1).Unload(z.t.Context(), partitionName), nil)
+	listOffset(z.writer, "t", -2)
+}
+
+func TestAReadThatHangsAtTheOwnerEndsWithAnError(t *testing.T) {
+	inZones(t, "ab", func(t *testing.T, z *zones) {
+		z.write()
+		z.reload()
+		z.broker(1).reads.shut()
+		defer z.broker(1).reads.open()
+		expect(t, "the consumer", await(t, z.dial(2), 0, 21*time.Second), "error 6")
+	}, keepRecords)
+}
+
+func keepRecords(o *brokertest.Options) { o.Ledger.RetentionTime, o.Ledger.RetentionBytes = -1, -1 }
+
+func TestTheOwnerSendsTheRecordsWhileTheNearbyBrokersReadsHang(t *testing.T) {
+	inZones(t, "ab", func(t *testing.T, z *zones) {
+		c, nearby := z.waitingNearby(), z.broker(2)
+		relayed := func() int64 { return nearby.Options.Traffic.Bytes(traffic.Relay, traffic.OtherRack) }
+		nearby.reads.shut()
+		z.write()
+		expect(t, "the first record", await(t, c, 1, 6*time.Second), "end 2 1=1")
+		z.write()
+		expect(t, "the next, at once", outcome(t, c, poll(2)), "end 3 2=2")
+		expect(t, "bytes from the owner", relayed(), int64(2*len(batchOf("1"))))
+		nearby.reads.open()
+		brokertest.Elapse(time.Minute)
+		z.write()
+		expect(t, "later", await(t, c, 3, time.Second), "end 4 3=3")
+		expect(t, "bytes from the owner by then", relayed(), int64(2*len(batchOf("1"))))
+	})
+}
+
+func TestALinkEndsWithItsCredentials(t *testing.T) {
+	inZones(t, "ab", func(t *testing.T, z *zones) {
+		z.broker(1).linkLifetime.Store(int64(time.Minute))
+		c := z.waitingNearby()
+		expect(t, "when they expire", await(t, c, 1, time.Minute), "error 6")
+		z.write()
+		expect(t, "on the next link", await(t, c, 1, time.Second), "end 2 1=1")
+		expect(t, "links", z.broker(1).links.Load(), 2)
 	})
 }

@@ -80,6 +80,11 @@ func (f *fetched) locality(c *fetcher) traffic.Locality {
 func (f *Frontend) serveRelay(w http.ResponseWriter, r *http.Request, who auth.Identity) {
 	ctx, stop := f.core.Ingress.UntilCutOff(f.core.Lifecycle.Context)
 	defer stop()
+	if !who.Expires.IsZero() { // the other broker then shows its current credentials on a new link
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadlineCause(ctx, who.Expires, auth.ErrExpired)
+		defer cancel()
+	}
 	err := relay.Serve(ctx, w, r, func(ctx context.Context, from relay.Consumer) relay.Partition {
 		return f.OpenRelayed(ctx, who, from)
 	})

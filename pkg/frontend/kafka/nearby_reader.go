@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -18,6 +19,11 @@ import (
 // keepUntaken is how long records wait for a consumer's next Fetch. They are read again if it comes later, so that it does not get
 // what has been deleted since.
 const keepUntaken = 30 * time.Second
+
+// If the bookies or the store have not given the entries within storagePatience, the owner sends the records for avoidStorageFor.
+const storagePatience, avoidStorageFor = 5 * time.Second, time.Minute
+
+var errStorageIsSlow = errors.New("the bookies or the object store have not answered in time")
 
 // nearbyReader reads one partition for one connection from its owner, in the background. Its methods are called by the
 // connection's Fetch.
@@ -43,8 +49,9 @@ type nearbyStream struct {
 	next   relay.Request // used by the Fetch
 
 	// Only the running read uses these.
-	handle *relay.Handle
-	marker *schemabridge.Marker
+	handle             *relay.Handle
+	marker             *schemabridge.Marker
+	avoidsStorageUntil time.Time
 
 	mu      sync.Mutex // guards the rest
 	reading bool
@@ -171,7 +178,7 @@ func (s *nearbyStream) read(req relay.Request, got *nearbyResult) error {
 		}
 		s.front.log.Debug("records are fetched from the owner of a partition", "topic", s.name, "reason", err)
 	}
-	req.WithBytes, req.Waits = true, false
+	req.WithBytes, req.Waits = true, true // the records are there, so it waits only for a dispatch rate or a store
 	if err := s.ask(req, got); err != nil || got.Bytes == 0 {
 		return err
 	}
@@ -197,11 +204,20 @@ func (s *nearbyStream) ask(req relay.Request, got *nearbyResult) (err error) {
 }
 
 func (s *nearbyStream) readExcerpts(a *relay.Answer) ([]ledger.Payload, error) {
-	core := s.front.core
+	core, began := s.front.core, time.Now()
+	if began.Before(s.avoidsStorageUntil) {
+		return nil, errStorageIsSlow
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, storagePatience)
+	defer cancel()
 	if s.marker == nil {
 		s.marker = core.Catalog.Schemas.Bridge.NewMarker(s.name)
 	}
-	return relay.Storage{Bookies: core.Bookies, Archive: core.Stores.Reader()}.Batches(s.ctx, a, s.marker)
+	batches, err := relay.Storage{Bookies: core.Bookies, Archive: core.Stores.Reader()}.Batches(ctx, a, s.marker)
+	if err != nil && time.Since(began) > storagePatience/5 { // an error that takes long would slow each read down too
+		s.avoidsStorageUntil = time.Now().Add(avoidStorageFor)
+	}
+	return batches, err
 }
 
 // discard drops the result that waits, if there is one. The next Fetch reads it again.

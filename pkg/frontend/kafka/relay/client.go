@@ -17,6 +17,10 @@ import (
 // A broker that cannot be reached is dialled again after redialAfter. Until then Open fails at once.
 const dialTimeout, redialAfter = 2 * time.Second, time.Second
 
+// answerWithin is twice as long as an owner waits at the end of a log. A consumer's own timeout cannot end a request that hangs,
+// because the nearby broker goes on answering its fetches.
+const answerWithin = 20 * time.Second
+
 // Client has a broker's links to the owners of partitions. It is safe for concurrent use.
 type Client struct {
 	ctx  context.Context
@@ -34,7 +38,10 @@ type Owner struct {
 	ServiceURL string // by which the cluster's members are known
 }
 
-var errOwnerLeft = errors.New("the owner no longer counts as a live broker")
+var (
+	errOwnerLeft = errors.New("the owner no longer counts as a live broker")
+	errNoAnswer  = errors.New("the owner does not answer a request")
+)
 
 // NewClient returns a client whose links end with ctx. peers has the credentials and the TLS for other brokers. live must
 // not block.
@@ -94,7 +101,8 @@ func (h *Handle) closed() {
 
 // Read waits for the owner's answer. After an error the handle is of no use.
 func (h *Handle) Read(r Request) (Answer, error) {
-	l := h.owner.link
+	l, overdue := h.owner.link, time.NewTimer(answerWithin)
+	defer overdue.Stop()
 	h.owner.mu.Lock()
 	if h.owner.handles[h.id] != nil { // no request may follow the frame that closes the handle
 		l.send(&frame{kind: requestFrame, handle: h.id, request: r})
@@ -103,6 +111,8 @@ func (h *Handle) Read(r Request) (Answer, error) {
 	select {
 	case answer := <-h.answers:
 		return answer, nil
+	case <-overdue.C:
+		return Answer{}, errNoAnswer
 	case <-h.ctx.Done():
 		return Answer{}, h.ctx.Err()
 	case <-l.ctx.Done():

@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/log/sharedlog"
 	"geminga/pkg/schemas/schemabridge"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/jobs"
 )
 
 // ErrDiffers says that the entries of an answer have not given the batches that the owner has.
@@ -107,7 +108,7 @@ func (s Storage) each(ctx context.Context, e *Excerpt, visit func(ledger.Payload
 	at := e.Location
 	for done := 0; done < e.Count; {
 		at.Entry = e.Entry + ledger.EntryID(done)
-		entries, err := s.read(at, e.Count-done)
+		entries, err := s.read(ctx, at, e.Count-done)
 		for i := 0; i < len(entries) && err == nil; i++ {
 			if _, skipped := slices.BinarySearch(e.Skipped, done+i); !skipped {
 				err = visit(entries[i].Payload)
@@ -122,15 +123,25 @@ func (s Storage) each(ctx context.Context, e *Excerpt, visit func(ledger.Payload
 	return nil
 }
 
-// read is never cut short, since the entries must be released.
-func (s Storage) read(at sharedlog.Location, most int) (entries []ledger.Entry, err error) {
-	answered := make(chan struct{})
+// read leaves a read to itself when ctx ends. Its entries are released when they come.
+func (s Storage) read(ctx context.Context, at sharedlog.Location, most int) ([]ledger.Entry, error) {
+	var (
+		entries  []ledger.Entry
+		err      error
+		answered = make(chan struct{})
+	)
 	at.Read(s.Bookies, s.Archive, ledger.Limits{Entries: most, Bytes: math.MaxInt32}, func(got []ledger.Entry, failed error) {
 		entries, err = got, failed
 		close(answered)
 	})
-	<-answered
-	return entries, err
+	if jobs.Receive(ctx, answered) {
+		return entries, err
+	}
+	go func() {
+		<-answered
+		ledger.ReleaseEntries(entries)
+	}()
+	return nil, ctx.Err()
 }
 
 // Release releases batches.
