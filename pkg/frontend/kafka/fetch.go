@@ -257,7 +257,11 @@ func (p *fetchedPartition) finish(c *fetcher, confirmOwner func(*openPartition) 
 		p.err = cmp.Or(confirmOwner(&r.openPartition), p.err)
 	}
 	fetchers := r.loaded.Topic.Kafka().Fetchers()
-	fetchers.End(c.client, needed, p.messages, int64(p.bytes), now)
+	if r.prepaid {
+		fetchers.End(c.client, needed, 0, 0, now)
+	} else {
+		fetchers.End(c.client, needed, p.messages, int64(p.bytes), now)
+	}
 	if r.log.UsesStore() {
 		fetchers.SetWaitsForStore(c.client, p.bytes == 0 && (p.waitsForStore || errors.Is(p.err, ledger.ErrUnreadable)))
 	}

@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/observe/traffic"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/topics/ratelimit"
 )
 
 // waitingNearby returns a consumer that has read the first record through broker 2, and waits there for the second.
@@ -106,4 +107,22 @@ func TestALinkEndsWithItsCredentials(t *testing.T) {
 		expect(t, "on the next link", await(t, c, 1, time.Second), "end 2 1=1")
 		expect(t, "links", z.broker(1).links.Load(), 2)
 	})
+}
+
+func TestRecordsThatTheOwnerHasToSendCountOnce(t *testing.T) {
+	onePerMinute := func(o *brokertest.Options) {
+		o.Topic.Subscriptions.DispatchRatePerTopic = ratelimit.Rate{Messages: 1, Period: time.Minute}
+	}
+	inZones(t, "ab", func(t *testing.T, z *zones) {
+		z.broker(2).reads.shut()
+		z.write()
+		z.write()
+		c, began := z.dial(2), time.Now()
+		expect(t, "the first record", await(t, c, 0, 6*time.Second), "end 2 0=0")
+		expect(t, "the second", await(t, c, 1, time.Minute), "end 2 1=1")
+		expect(t, "it has kept the rate", time.Since(began) >= 50*time.Second, true)
+		stats, err := z.broker(1).TopicStats(t.Context(), partitionName)
+		brokertest.Steps(t, err, nil)
+		expect(t, "messages in the stats", stats.MsgOutCounter, 2)
+	}, onePerMinute)
 }

@@ -108,6 +108,9 @@ type relayedPartition struct {
 	key     fetchsession.Key
 	fetcher fetcher
 	asked   bool
+	// The last answer had so many bytes from that offset on. A request for the same offset shows that the consumer has not got them.
+	lastOffset int64
+	lastBytes  int
 }
 
 // Host implements peer.
@@ -145,7 +148,15 @@ func (r *relayedPartition) Read(req relay.Request) relay.Answer {
 		r.asked = true
 		c.front.trips.noteArrival(c.tripKey(p.reader), req.Offset)
 	}
+	repeats := r.lastBytes > 0 && r.lastOffset == req.Offset
+	if repeats {
+		p.limit = min(p.limit, r.lastBytes)
+	}
+	if p.reader != nil {
+		p.reader.prepaid = repeats
+	}
 	f.readUntil(r.ctx, c, wait)
+	r.lastOffset, r.lastBytes = req.Offset, p.bytes
 	p.finish(c, c.front.confirmOwner(r.ctx), time.Now(), req.Offset) // the other broker has yet to read the entries
 	defer relay.Release(p.batches)
 	return f.relayAnswer(p)

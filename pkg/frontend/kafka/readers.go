@@ -27,6 +27,7 @@ type partitionReader struct {
 	atEnd     bool // its last Fetch has left nothing to read
 	reached   *reached
 	marker    *schemabridge.Marker
+	prepaid   bool       // it reads again what has counted toward rates and stats, and has not reached the consumer
 	counted   bool       // it was opened to consume, so its connection counts for the tenant
 	checked   authz.Need // the last that the client was found to meet
 }
@@ -186,6 +187,9 @@ func (r *partitionReader) seek(offset int64) {
 
 // pause returns how long the dispatch rates of the topic and of its tenant allow nothing.
 func (r *partitionReader) pause() (wait time.Duration) {
+	if r.prepaid {
+		return 0
+	}
 	if rate := r.loaded.Topic.DispatchRate(); rate != nil && !rate.HasTokens(time.Now()) {
 		wait = max(time.Millisecond, rate.Delay(time.Now()))
 	}
@@ -202,6 +206,9 @@ const maxTenantPause = 250 * time.Millisecond
 
 // withinRate shrinks a read to about the bytes that the dispatch rates can allow.
 func (r *partitionReader) withinRate(size int) int {
+	if r.prepaid {
+		return size
+	}
 	shrink := func(messages, bytes float64) {
 		size = int(max(1, min(float64(size), bytes, messages*float64(max(1, r.lastBatch)))))
 	}
@@ -217,6 +224,9 @@ func (r *partitionReader) withinRate(size int) int {
 }
 
 func (r *partitionReader) delivered(messages, bytes int64) {
+	if r.prepaid {
+		return
+	}
 	r.loaded.Out.Add(messages, bytes)
 	r.loaded.Topic.CountFetched(messages, bytes)
 	if rate := r.loaded.Topic.DispatchRate(); rate != nil {
