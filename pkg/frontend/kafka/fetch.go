@@ -81,7 +81,7 @@ func handleFetch(ctx context.Context, c *fetcher, req *kmsg.FetchRequest) kmsg.R
 	c.readAhead()
 	req.MaxBytes = c.quota.limitFetch(req.MaxBytes)
 	f.plan = c.session.Begin(req, c.outdated(), began)
-	c.nearby.forgetIfOutdated(c.grantChanges())
+	c.nearby.forgetIfTooMany()
 	if f.plan.ID != 0 {
 		f.session = &c.session
 	}
@@ -114,8 +114,9 @@ func (f *fetched) readUntil(ctx context.Context, c *fetcher, longest time.Durati
 func (f *fetched) visit(ctx context.Context, c *fetcher, partitions []*fetchsession.Partition) {
 	first, keys := len(f.partitions), make([]partitionKey, 0, len(partitions))
 	f.partitions = slices.Grow(f.partitions, len(partitions))
+	grants := c.grantChanges()
 	for _, p := range partitions {
-		nearby := c.nearby.known(f.keyOf(p))
+		nearby := c.nearby.known(f.keyOf(p), grants)
 		if nearby == nil {
 			keys = append(keys, f.keyOf(p))
 		}
@@ -136,9 +137,11 @@ func (f *fetched) visit(ctx context.Context, c *fetcher, partitions []*fetchsess
 		f.redirect(ctx, c, p)
 		if f.isOwnedElsewhere(c, p.err) {
 			elsewhere = append(elsewhere, p)
+		} else {
+			c.nearby.forget(f.keyOf(p.wanted))
 		}
 	}
-	f.openNearby(ctx, c, elsewhere)
+	f.openNearby(ctx, c, elsewhere, grants)
 }
 
 func (f *fetched) keyOf(p *fetchsession.Partition) partitionKey {

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -18,10 +19,10 @@ import (
 
 // nearbyPartitions are those that a connection reads through this broker. It is used like the rest of the fetcher.
 type nearbyPartitions struct {
-	byKey  map[partitionKey]*nearbyReader
-	grants int64 // Authorizer.GrantChanges when they were opened
-	budget *nearbyBudget
-	failed map[partitionKey]nearbyFailures
+	byKey    map[partitionKey]*nearbyReader
+	topicIDs map[partitionKey][16]byte // they outlast the readers
+	budget   *nearbyBudget
+	failed   map[partitionKey]nearbyFailures
 }
 
 // nearbyFailures counts the reads of a partition from one owner that have failed in a row.
@@ -47,67 +48,111 @@ func (n *nearbyPartitions) keepsFailing(key partitionKey, owner int32) bool {
 	return now.count >= maxNearbyFailures
 }
 
-// known returns the reader of a partition that the connection reads through this broker already, or nil.
-func (n *nearbyPartitions) known(key partitionKey) *nearbyReader { return n.byKey[key] }
+// known returns the reader of a partition that the connection reads through this broker already, or nil. It is nil too if the
+// permissions have changed since they were checked for that reader.
+func (n *nearbyPartitions) known(key partitionKey, grants int64) *nearbyReader {
+	if r := n.byKey[key]; r != nil && r.grants == grants {
+		return r
+	}
+	return nil
+}
 
-// forgetIfOutdated makes the next Fetch check the permissions again.
-func (n *nearbyPartitions) forgetIfOutdated(grants int64) {
-	if grants != n.grants || len(n.byKey) > maxReaders {
+// add returns the reader to use. That is the earlier one if it reads the same, so that its place at the owner goes on holding the
+// records.
+func (n *nearbyPartitions) add(key partitionKey, r *nearbyReader) *nearbyReader {
+	if old := n.byKey[key]; old != nil && old.ownerAt == r.ownerAt && old.topicID == r.topicID {
+		old.grants = r.grants
+		return old
+	}
+	n.forget(key)
+	n.byKey[key] = r
+	return r
+}
+
+// isAnotherTopic reports, once, that the connection has read a deleted topic of the same name here.
+func (n *nearbyPartitions) isAnotherTopic(key partitionKey, id [16]byte) bool {
+	if n.topicIDs == nil || len(n.topicIDs) > maxReaders {
+		n.topicIDs = map[partitionKey][16]byte{}
+	}
+	before, known := n.topicIDs[key]
+	n.topicIDs[key] = id
+	return known && before != id
+}
+
+func (n *nearbyPartitions) forgetIfTooMany() {
+	if len(n.byKey) > maxReaders {
 		for key := range n.byKey {
 			n.forget(key)
 		}
-		n.grants = grants
 	}
 }
 
 func (n *nearbyPartitions) forget(key partitionKey) {
-	n.byKey[key].close()
-	delete(n.byKey, key)
+	if r := n.byKey[key]; r != nil {
+		r.close()
+		delete(n.byKey, key)
+	}
 }
 
-// openNearby gives readers to those of the partitions that are owned in another rack. The others keep their error.
-// ctx is that of the connection.
-func (f *fetched) openNearby(ctx context.Context, c *fetcher, elsewhere []*fetchedPartition) {
+// openNearby gives readers to those of the partitions that are owned in another rack. The others keep their error, or are sent to
+// their owner. ctx is that of the connection, and grants is from before their permissions were checked.
+func (f *fetched) openNearby(ctx context.Context, c *fetcher, elsewhere []*fetchedPartition, grants int64) {
 	if len(elsewhere) == 0 {
 		return
 	}
 	if c.nearby.byKey == nil {
 		c.nearby.byKey, c.nearby.budget = map[partitionKey]*nearbyReader{}, newNearbyBudget()
 	}
-	live := c.front.nodes.live(ctx, c.listener)
-	jobs.All(len(elsewhere), func(i int) { elsewhere[i].nearby = c.newNearbyReader(ctx, f.keyOf(elsewhere[i].wanted), live) })
-	for _, p := range elsewhere {
-		if p.nearby != nil {
-			p.err, c.nearby.byKey[f.keyOf(p.wanted)] = nil, p.nearby
+	live, found := c.front.nodes.live(ctx, c.listener), make([]*nearbyReader, len(elsewhere))
+	refusals := make([]error, len(elsewhere))
+	jobs.All(len(elsewhere), func(i int) { found[i], refusals[i] = c.newNearbyReader(ctx, f.keyOf(elsewhere[i].wanted), live) })
+	for i, p := range elsewhere {
+		key, r := f.keyOf(p.wanted), found[i]
+		switch {
+		case r == nil, refusals[i] != nil && !c.nearby.keepsFailing(key, r.owner.id):
+			c.nearby.forget(key)
+		case refusals[i] != nil, c.nearby.isAnotherTopic(key, r.topicID) && p.offset > 0: // see partitionReader.inDeletedTopic
+			c.nearby.forget(key)
+			p.err = nil
+			f.sendTo(p, r.owner.id)
+		default:
+			r.grants = grants
+			p.err, p.nearby = nil, c.nearby.add(key, r)
 		}
 	}
 }
 
-// newNearbyReader returns nil unless the client may read the partition, and its owner is in another rack. The owner checks no
-// permission of the client.
-func (c *fetcher) newNearbyReader(ctx context.Context, key partitionKey, live map[string]node) *nearbyReader {
+// newNearbyReader returns nil unless the client may read the partition, and its owner is known. The owner checks no permission of
+// the client. A reader that comes with a refusal only names the owner.
+func (c *fetcher) newNearbyReader(ctx context.Context, key partitionKey, live map[string]node) (_ *nearbyReader, refusal error) {
 	core := c.front.core
 	lookup, cancel := context.WithTimeout(ctx, ownerPatience)
 	defer cancel()
 	t, err := c.describeRef(lookup, key.topic, authz.Consume, nil)
 	name, badIndex := partitionName(t, key.index)
-	if err != nil || badIndex != nil || c.authorize(lookup, authz.OnTopic(authz.Consume, name, "")) != nil {
-		return nil
+	if err := cmp.Or(err, badIndex); err != nil {
+		return nil, err
+	}
+	if err := c.authorize(lookup, authz.OnTopic(authz.Consume, name, "")); err != nil {
+		return nil, err
 	}
 	at, err := core.Owners.Lookups.Locate(lookup, name, false)
-	owner := live[at.Service().Any()]
-	if err != nil || !at.Owned || traffic.Between(core.Options.Rack, owner.rack) != traffic.OtherRack ||
-		c.countFor(lookup, name.Tenant, authz.Consume) != nil {
-		return nil
+	owner, isLive := live[at.Service().Any()]
+	if err != nil || !isLive || at.Here {
+		return nil, cmp.Or(err, ownership.ErrMoved)
 	}
-	return &nearbyReader{
-		ctx: ctx, front: c.front, budget: c.nearby.budget, name: name, owner: owner,
+	r := &nearbyReader{
+		ctx: ctx, front: c.front, budget: c.nearby.budget, name: name, topicID: t.ID(), owner: owner,
 		ownerAt: relay.Owner{WebURL: at.Web().For(core.Options.PeerTLS), ServiceURL: at.Service().Any()},
 		consumer: relay.Consumer{
 			Topic: key.topic.name, TopicID: key.topic.id, Partition: key.index,
 			ClientID: c.clientID, Software: c.software, Address: c.remote,
 		},
 	}
+	if !at.Owned || traffic.Between(core.Options.Rack, owner.rack) != traffic.OtherRack {
+		return r, ownership.ErrNotOwner
+	}
+	return r, c.countFor(lookup, name.Tenant, authz.Consume)
 }
 
 func (f *Frontend) isLive(o relay.Owner) bool {
@@ -150,7 +195,7 @@ func (f *fetched) readNearby(c *fetcher, p *fetchedPartition) {
 
 // finishNearby closes the reader of a partition whose consumer has to go elsewhere.
 func (p *fetchedPartition) finishNearby(c *fetcher, key partitionKey) {
-	if (p.err != nil || p.preferred != nil) && c.nearby.known(key) == p.nearby {
+	if (p.err != nil || p.preferred != nil) && c.nearby.byKey[key] == p.nearby {
 		c.nearby.forget(key)
 	}
 }

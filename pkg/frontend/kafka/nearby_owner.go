@@ -41,6 +41,7 @@ func (f *fetched) redirect(ctx context.Context, c *fetcher, p *fetchedPartition)
 	if start, err := r.start(ctx); err == nil && start <= p.offset && p.offset <= tail.End {
 		p.start, p.stable, p.end = start, tail.Stable, tail.End
 		f.sendTo(p, nearby)
+		r.reached.sentAway = r.log
 		r.trip = trip{conn: c.presence, sentAt: now, offset: p.offset, stay: r.trip.stay}
 		front.trips.put(c.tripKey(r), r.trip, now)
 	}

@@ -33,10 +33,12 @@ type nearbyReader struct {
 	front    *Frontend
 	budget   *nearbyBudget
 	name     naming.TopicName
+	topicID  [16]byte
 	owner    node
 	ownerAt  relay.Owner
 	consumer relay.Consumer
 
+	grants int64             // Authorizer.GrantChanges when the permission was checked
 	ends   fetchsession.Ends // as the owner has last told them
 	stream *nearbyStream     // nil: none has begun
 }

@@ -46,6 +46,8 @@ func (r *partitionReader) allows(c *client, need authz.Need) bool {
 type reached struct {
 	topicID [16]byte
 	offset  int64
+	// sentAway is the log of a partition whose consumer reads on through another broker, and may have reached its end there.
+	sentAway *offsetlog.Log
 }
 
 // fetcher is the consumer's side of a connection: the partitions that it reads, and its fetch session. Its handlers use it, and
@@ -86,10 +88,7 @@ func (c *fetcher) readAhead() {
 }
 
 // outdated reports that permissions have changed since the readers were opened.
-func (c *fetcher) outdated() bool {
-	changes := c.grantChanges()
-	return changes != c.grants || changes != c.nearby.grants
-}
+func (c *fetcher) outdated() bool { return c.grantChanges() != c.grants }
 
 func (c *fetcher) grantChanges() int64 {
 	changes, _ := c.front.core.Catalog.Authorizer.GrantChanges()
@@ -148,12 +147,16 @@ func (c *fetcher) add(key partitionKey, r *partitionReader) {
 // same name. Many clients keep their position although the topic's id has changed, and would skip the first records of the new
 // topic.
 func (r *partitionReader) inDeletedTopic(offset int64) bool {
-	if r.reached.topicID == r.id {
+	before := *r.reached
+	if before.topicID == r.id {
+		r.reached.sentAway = nil
 		return false
 	}
-	stale := 0 < offset && offset <= r.reached.offset
+	if before.sentAway != nil {
+		before.offset = before.sentAway.End()
+	}
 	*r.reached = reached{topicID: r.id}
-	return stale
+	return 0 < offset && offset <= before.offset
 }
 
 // start returns the first offset that the partition has.

@@ -129,12 +129,15 @@ func (z *zones) start(rack string, change []func(*brokertest.Options)) {
 		Namespace: defaultNamespace, ClusterID: func(context.Context) string { return "test" }, Peers: &http.Client{Transport: peers},
 		Topics: func(core *broker.Core) kafka.TopicAdmin { return admin.NewTopicAdmin(core, nil, false) },
 	})}
-	b.Broker = brokertest.StartOn(z.t, z.bookies, append(change, brokertest.InBubble, brokertest.OneBundle, func(o *brokertest.Options) {
+	b.Broker = brokertest.StartOn(z.t, z.bookies, brokertest.InBubble, brokertest.OneBundle, func(o *brokertest.Options) {
 		o.ID, o.Rack, o.Members, o.Others, o.Topic.Offsets = host, rack, &z.members, []broker.Frontend{b.kafka}, true
 		o.Pulsar.ListenAddress, o.AdvertisedWebURL = host+":6650", "http://"+host
 		o.Bookies, o.Logger = gatedReads{o.Bookies, &b.reads}, slog.New(slog.DiscardHandler)
 		o.Traffic, _ = traffic.NewMeter(rack, noop.NewMeterProvider())
-	})...)
+		for _, f := range change {
+			f(o)
+		}
+	})
 	z.members.Set(append(slices.Clone(z.members.Brokers()), b.Self())...)
 	web := &http.Server{Handler: http.HandlerFunc(b.serveRelay), ReadHeaderTimeout: time.Minute}
 	go func() { _ = web.Serve(b.web) }()
