@@ -88,6 +88,7 @@ func handleFetch(ctx context.Context, c *fetcher, req *kmsg.FetchRequest) kmsg.R
 	f.visit(ctx, c, f.plan.Visit)
 	f.takeTurns(&c.catchUp)
 	c.turn++
+	f.askOwners(ctx, cmp.Or(c.front.own.MaxFetchReading, maxFetchReading))
 	f.readUntil(ctx, c, min(maxFetchWait, time.Duration(req.MaxWaitMillis)*time.Millisecond)-time.Since(began))
 	f.finish(ctx, c)
 	f.ThrottleMillis = c.quota.spend(quota.Consumer, f.bytes)

@@ -50,9 +50,6 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 
 // wakeOnRecords has wake called when the partition has more to read, which may be at once.
 func (p *fetchedPartition) wakeOnRecords(w *offsetlog.Waiter, wake func()) {
-	if p.nearby != nil && len(p.batches) > 0 { // it gets one answer of the owner in each Fetch
-		return
-	}
 	w.Wake, w.Committed = wake, p.committed
 	if p.source().Wait(w, p.offset) {
 		return

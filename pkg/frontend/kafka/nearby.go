@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/frontend/kafka/relay"
@@ -164,18 +165,54 @@ func (f *fetched) isOwnedElsewhere(c *fetcher, err error) bool {
 	return c.front.relay != nil && f.locality(c) == traffic.SameRack && errors.Is(err, ownership.ErrNotOwner)
 }
 
+// waitsForNothing reports that the consumer wants what is there now, even if that is nothing.
+func (f *fetched) waitsForNothing() bool {
+	return f.request.MaxWaitMillis <= 0 || f.request.MinBytes <= 0
+}
+
+func (f *fetched) nearbyRequest(p *fetchedPartition) relay.Request {
+	room := min(p.limit-p.bytes, maxFetch, int(f.request.MaxBytes))
+	return relay.Request{Offset: p.offset, MaxBytes: int32(max(1, room)), Committed: p.committed}
+}
+
+// askOwners begins the reads that do not wait for records, and gives them some time. So a consumer learns the ends of a partition
+// with its first Fetch, and one that waits for nothing gets what the owner has.
+func (f *fetched) askOwners(ctx context.Context, patience time.Duration) {
+	var reads []<-chan struct{}
+	for i := range f.partitions {
+		if p := &f.partitions[i]; p.nearby != nil {
+			if ended := p.nearby.askNow(f.nearbyRequest(p), f.waitsForNothing()); ended != nil {
+				reads = append(reads, ended)
+			}
+		}
+	}
+	if len(reads) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for _, ended := range reads {
+		jobs.Receive(ctx, ended)
+	}
+}
+
 // readNearby adds the next answer of the owner to a partition, if it has come and fits.
 func (f *fetched) readNearby(c *fetcher, p *fetchedPartition) {
-	if p.err != nil || p.offset != p.wanted.Offset {
+	adds := p.offset != p.wanted.Offset
+	if p.err != nil || adds && !f.wantsMore() {
 		return
 	}
 	most := min(maxFetch, int(f.request.MaxBytes))
-	want := relay.Request{Offset: p.offset, MaxBytes: int32(max(1, min(p.limit, most))), Committed: p.committed}
-	got, fits := p.nearby.take(want, func(bytes int) bool { return f.bytes == 0 || f.bytes+bytes <= most })
+	got, fits := p.nearby.take(f.nearbyRequest(p), !f.waitsForNothing(), func(bytes int) bool {
+		return bytes == 0 || f.bytes == 0 || f.bytes+bytes <= most && (!adds || p.bytes+bytes <= p.limit)
+	})
 	p.start, p.stable, p.end = p.nearby.ends.Start, p.nearby.ends.Stable, p.nearby.ends.End
 	switch {
 	case got == nil:
 		f.full = f.full || !fits
+	case got.err != nil && adds: // the consumer gets its records, and meets the error with its next Fetch
+		f.full = true
+		c.nearby.forget(f.keyOf(p.wanted))
 	case errors.Is(got.err, offsetlog.ErrOutOfRange): // only the owner tells a consumer that its position is lost
 		f.sendTo(p, p.nearby.owner.id)
 	case got.err != nil && c.nearby.keepsFailing(f.keyOf(p.wanted), p.nearby.owner.id):
@@ -184,13 +221,22 @@ func (f *fetched) readNearby(c *fetcher, p *fetchedPartition) {
 		p.err, f.failed = ownership.ErrNotOwner, true
 	default:
 		delete(c.nearby.failed, f.keyOf(p.wanted))
-		p.batches, p.bytes, p.offset, p.endsInGap = got.batches, got.Bytes, got.Next, got.EndsInGap
-		for _, t := range got.Aborted {
-			p.aborted.listed = append(p.aborted.listed, abortedTransaction{t.Producer, t.First})
-		}
-		f.bytes, f.passed = f.bytes+got.Bytes, f.passed || got.EndsInGap
-		f.full = f.full || got.Next < (offsetlog.Tail{Stable: got.Stable, End: got.End}).Limit(p.committed)
+		f.addAnswer(p, got)
 	}
+}
+
+func (f *fetched) addAnswer(p *fetchedPartition, got *nearbyResult) {
+	p.batches, p.bytes, p.offset, p.endsInGap = append(p.batches, got.batches...), p.bytes+got.Bytes, got.Next, got.EndsInGap
+	earlier := p.aborted.listed
+	for _, t := range got.Aborted {
+		if aborted := (abortedTransaction{t.Producer, t.First}); !slices.Contains(earlier, aborted) {
+			p.aborted.listed = append(p.aborted.listed, aborted)
+		}
+	}
+	f.bytes, f.passed = f.bytes+got.Bytes, f.passed || got.EndsInGap
+	// An answer that is short of the end and of the limits was cut by a dispatch rate, for which a Fetch waits.
+	isBehind := got.Next < (offsetlog.Tail{Stable: got.Stable, End: got.End}).Limit(p.committed)
+	f.full = f.full || isBehind && (p.bytes >= p.limit || f.bytes >= min(maxFetch, int(f.request.MaxBytes)))
 }
 
 // finishNearby closes the reader of a partition whose consumer has to go elsewhere.

@@ -71,15 +71,43 @@ type nearbyResult struct {
 	expiry   *time.Timer
 }
 
-// take returns the result of a read from the wanted offset, if that has ended and fits. It begins a read if none is under way.
-func (r *nearbyReader) take(want relay.Request, fits func(bytes int) bool) (_ *nearbyResult, fitted bool) {
+// streamAt returns the stream that goes on from the wanted offset.
+func (r *nearbyReader) streamAt(want relay.Request) *nearbyStream {
 	if s := r.stream; s == nil || s.next.Offset != want.Offset || s.next.Committed != want.Committed {
 		r.close()
 		r.stream, r.ends = &nearbyStream{nearbyReader: r, next: want}, fetchsession.Ends{Start: -1, Stable: -1, End: -1}
 		r.stream.ctx, r.stream.cancel = context.WithCancel(r.ctx)
 		context.AfterFunc(r.stream.ctx, r.stream.discard)
 	}
-	s := r.stream
+	r.stream.next.MaxBytes = want.MaxBytes
+	return r.stream
+}
+
+// askNow begins a read that does not wait for records, unless one is under way or has news. It does so for the first read of a
+// stream, or always. The channel is closed when that read has ended, and is nil if none was begun.
+func (r *nearbyReader) askNow(want relay.Request, always bool) <-chan struct{} {
+	s := r.streamAt(want)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if got := s.ready; always && got != nil && got.err == nil && got.Next == want.Offset {
+		s.handOverLocked()
+	}
+	if s.reading || s.ready != nil || s.next.Waits && !always {
+		return nil
+	}
+	ended := make(chan struct{})
+	s.reading = true
+	go func() {
+		defer close(ended)
+		s.run(want)
+	}()
+	return ended
+}
+
+// take returns the result of a read from the wanted offset, if that has ended and fits. Otherwise, and if the consumer waits, it
+// sees to it that a read is under way.
+func (r *nearbyReader) take(want relay.Request, waits bool, fits func(bytes int) bool) (_ *nearbyResult, fitted bool) {
+	s := r.streamAt(want)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	got := s.ready
@@ -98,8 +126,8 @@ func (r *nearbyReader) take(want relay.Request, fits func(bytes int) bool) (_ *n
 			return got, true
 		}
 	}
-	if !s.reading {
-		s.reading, s.next.MaxBytes = true, want.MaxBytes
+	if !s.reading && waits {
+		s.reading = true
 		go s.run(s.next)
 	}
 	return nil, true
