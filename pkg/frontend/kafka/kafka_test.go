@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +34,8 @@ type rig struct {
 	t       testing.TB
 	kafka   *kafka.Frontend
 	bookies *bookietest.Cluster
+	router  *router // nil: its clients connect to it directly
+	watched bool    // see watchedConn
 }
 
 func start(t testing.TB, change ...func(*brokertest.Options)) *rig {
@@ -39,8 +43,19 @@ func start(t testing.TB, change ...func(*brokertest.Options)) *rig {
 }
 
 func startReadingFor(t testing.TB, maxFetchReading time.Duration, change ...func(*brokertest.Options)) *rig {
-	r := &rig{t: t, kafka: kafka.New(kafka.Options{
-		MaxFetchReading: maxFetchReading,
+	if strings.HasPrefix(t.Name(), relayedRun) {
+		return startRouted(t, maxFetchReading, change)
+	}
+	r := startRig(t, bookietest.New(bookietest.Options{}), maxFetchReading, nil, change)
+	_, r.watched = t.(*testing.T)
+	return r
+}
+
+func startRig(
+	t testing.TB, bookies *bookietest.Cluster, maxFetchReading time.Duration, peers *http.Client, change []func(*brokertest.Options),
+) *rig {
+	r := &rig{t: t, bookies: bookies, kafka: kafka.New(kafka.Options{
+		MaxFetchReading: maxFetchReading, Peers: peers,
 		Listeners: []kafka.Listener{
 			{Name: "PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0"},
 			{Name: "SASL_PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0", SASL: true},
@@ -51,7 +66,7 @@ func startReadingFor(t testing.TB, maxFetchReading time.Duration, change ...func
 		},
 		Topics: func(core *broker.Core) kafka.TopicAdmin { return admin.NewTopicAdmin(core, nil, false) },
 	})}
-	r.Broker, r.bookies = brokertest.Start(t, append(change, func(o *brokertest.Options) {
+	r.Broker = brokertest.StartOn(t, bookies, append(change, func(o *brokertest.Options) {
 		o.Others, o.Topic.Offsets = []broker.Frontend{r.kafka}, true
 	})...)
 	return r
@@ -81,10 +96,33 @@ func (r *rig) editNamespace(edit func(*policy.Policies)) {
 	}
 }
 
-func (r *rig) dial() *kafkatest.Client { return kafkatest.Dial(r.t, r.kafka.Advertised("PLAINTEXT")) }
+func (r *rig) dial() *kafkatest.Client { return r.dialListener("PLAINTEXT") }
 
-func (r *rig) dialSASL() *kafkatest.Client {
-	return kafkatest.Dial(r.t, r.kafka.Advertised("SASL_PLAINTEXT"))
+func (r *rig) dialSASL() *kafkatest.Client { return r.dialListener("SASL_PLAINTEXT") }
+
+func (r *rig) dialListener(name string) *kafkatest.Client {
+	if r.router != nil {
+		return kafkatest.Dial(r.t, r.router.listen(name))
+	}
+	c := r.dialDirectly(name)
+	if r.watched {
+		c.Conn = watchedConn{c.Conn, r.t}
+	}
+	return c
+}
+
+func (r *rig) dialDirectly(listener string) *kafkatest.Client {
+	return kafkatest.Dial(r.t, r.kafka.Advertised(listener))
+}
+
+// awaitBrokers waits until this broker knows so many, itself included.
+func (r *rig) awaitBrokers(n int) {
+	c := r.dialDirectly("PLAINTEXT")
+	defer func() { _ = c.Conn.Close() }()
+	brokertest.Eventually(r.t.(*testing.T), "the brokers know each other", func() bool {
+		req := &kmsg.MetadataRequest{Version: 11, Topics: []kmsg.MetadataRequestTopic{}}
+		return len(kafkatest.Call[*kmsg.MetadataResponse](c, req).Brokers) == n
+	})
 }
 
 func (r *rig) dialAs(role string) *kafkatest.Client {

@@ -110,19 +110,17 @@ func TestALinkEndsWithItsCredentials(t *testing.T) {
 }
 
 func TestRecordsThatTheOwnerHasToSendCountOnce(t *testing.T) {
-	onePerMinute := func(o *brokertest.Options) {
-		o.Topic.Subscriptions.DispatchRatePerTopic = ratelimit.Rate{Messages: 1, Period: time.Minute}
-	}
+	onePerSecond := func(o *brokertest.Options) { o.Topic.Subscriptions.DispatchRatePerTopic = ratelimit.Rate{Messages: 1} }
 	inZones(t, "ab", func(t *testing.T, z *zones) {
 		z.broker(2).reads.shut()
-		z.write()
+		produce(z.writer, "t", batchOf(make([]string, 30)...))
 		z.write()
 		c, began := z.dial(2), time.Now()
-		expect(t, "the first record", await(t, c, 0, 6*time.Second), "end 2 0=0")
-		expect(t, "the second", await(t, c, 1, time.Minute), "end 2 1=1")
-		expect(t, "it has kept the rate", time.Since(began) >= 50*time.Second, true)
+		expect(t, "records at first", strings.Count(await(t, c, 0, 6*time.Second), "="), 30)
+		expect(t, "the next", await(t, c, 30, 31*time.Second), "end 31 30=0")
+		expect(t, "it has kept the rate", time.Since(began) >= 29*time.Second, true)
 		stats, err := z.broker(1).TopicStats(t.Context(), partitionName)
 		brokertest.Steps(t, err, nil)
-		expect(t, "messages in the stats", stats.MsgOutCounter, 2)
-	}, onePerMinute)
+		expect(t, "messages in the stats", stats.MsgOutCounter, 31)
+	}, onePerSecond)
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.opentelemetry.io/otel/metric/noop"
-	"google.golang.org/grpc/test/bufconn"
 
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/ownership"
@@ -29,6 +28,7 @@ import (
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/testkit/loopback"
 )
 
 // zones is brokers with racks in virtual time. The first owns the topic t, and their ids count from 1.
@@ -43,7 +43,7 @@ type zones struct {
 
 type zoneBroker struct {
 	*rig
-	web          *bufconn.Listener
+	web          net.Listener
 	roster       *roster.Roster
 	stopRoster   func()
 	links        atomic.Int32 // that it has been asked for
@@ -121,7 +121,7 @@ func inZones(t *testing.T, racks string, test func(*testing.T, *zones), change .
 }
 
 func (z *zones) start(rack string, change []func(*brokertest.Options)) {
-	b, host := &zoneBroker{web: bufconn.Listen(1 << 20)}, fmt.Sprint("broker", len(z.brokers)+1)
+	b, host := &zoneBroker{web: loopback.Of(z.t).Listen("127.0.0.1:0")}, fmt.Sprint("broker", len(z.brokers)+1)
 	z.brokers = append(z.brokers, b)
 	peers := &http.Transport{DisableKeepAlives: true, DialContext: z.dialWeb}
 	b.rig = &rig{t: z.t, bookies: z.bookies, kafka: kafka.New(kafka.Options{
@@ -175,7 +175,7 @@ func (z *zones) runRoster(b *zoneBroker) {
 
 func (z *zones) dialWeb(ctx context.Context, _, address string) (net.Conn, error) {
 	to := z.brokers[address[len("broker")]-'1']
-	conn, err := to.web.DialContext(ctx)
+	conn, err := loopback.Of(z.t).Dial(ctx, to.web.Addr().String())
 	return lossyConn{conn, to}, err
 }
 
@@ -193,12 +193,7 @@ type fromHost struct{ net.Conn }
 func (fromHost) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1} }
 
 func (z *zones) dial(id int32) *kafkatest.Client {
-	mine, theirs := net.Pipe()
-	if err := z.broker(id).kafka.Serve(fromHost{theirs}); err != nil {
-		z.t.Fatal(err)
-	}
-	z.t.Cleanup(func() { _ = mine.Close() })
-	return &kafkatest.Client{T: z.t, Conn: mine}
+	return kafkatest.Pipe(z.t, func(c net.Conn) error { return z.broker(id).kafka.Serve(fromHost{c}) })
 }
 
 // write adds a record to t, whose value is its number.
