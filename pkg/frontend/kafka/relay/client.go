@@ -124,7 +124,7 @@ func (c *Client) linkTo(at Owner) *ownerLink {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o := c.byOwner[at]
-	if o == nil {
+	if o == nil || o.hasEnded() {
 		o = &ownerLink{dialled: make(chan struct{}), handles: map[uint64]*Handle{}}
 		c.byOwner[at] = o
 		go c.run(at, o)
@@ -146,7 +146,19 @@ func (c *Client) run(at Owner, o *ownerLink) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.byOwner, at)
+	if c.byOwner[at] == o {
+		delete(c.byOwner, at)
+	}
+}
+
+// hasEnded reports that the link was up and is no longer. Its consumers may be back before it has been closed and forgotten.
+func (o *ownerLink) hasEnded() bool {
+	select {
+	case <-o.dialled:
+		return o.err == nil && o.link.ctx.Err() != nil
+	default:
+		return false
+	}
 }
 
 // endWithOwner ends a link when the other brokers may take the owner's partitions. The owner may not know of that, and answer on.
