@@ -112,7 +112,7 @@ func (c *cache) removeLocked(it *item) {
 // the next reader asks again.
 func (c *cache) finish(it *item, value any, extra int64, err error) {
 	it.value, it.err = value, err
-	close(it.ready)
+	defer close(it.ready) // last, so that whoever it wakes finds the item kept or forgotten
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
@@ -153,14 +153,27 @@ func (c *cache) size() int64 {
 	return c.bytes
 }
 
+// await returns the item of a key when it is ready. If there was none, it calls load, which must finish it. Damage that another's
+// request has found is asked for once more: that request may have begun before a repair, and this call after it.
+func (c *cache) await(key cacheKey, bytes int64, load func(*item)) *item {
+	for again := false; ; again = true {
+		it, isNew := c.claim(key, bytes)
+		if isNew {
+			load(it)
+		}
+		<-it.ready
+		if isNew || again || !IsDamage(it.err) {
+			return it
+		}
+	}
+}
+
 // cached returns the value of a key, and loads it if need be. load also returns the value's size.
 func cached[T any](c *cache, key cacheKey, load func() (T, int64, error)) (T, error) {
-	it, isNew := c.claim(key, 0)
-	if isNew {
+	it := c.await(key, 0, func(it *item) {
 		value, bytes, err := load()
 		c.finish(it, value, bytes, err)
-	}
-	<-it.ready
+	})
 	value, _ := it.value.(T)
 	return value, it.err
 }

@@ -127,11 +127,9 @@ func (a *Archive) read(ledgers []ledgerlist.Ledger, first ledger.EntryID, max le
 	}
 	n := sort.Search(len(blocks), func(i int) bool { return first < blocks[i].end() })
 	b := &blocks[n]
-	it, isNew := a.cache.claim(cacheKey{l.Copy.Store, p.key, int64(n)}, b.bytes)
-	if isNew {
+	it := a.cache.await(cacheKey{l.Copy.Store, p.key, int64(n)}, b.bytes, func(it *item) {
 		a.loadBlocks(l.Copy.Store, p.key, blocks[n:n+1], []*item{it})
-	}
-	<-it.ready
+	})
 	if it.err != nil {
 		return nil, it.err
 	}
@@ -188,12 +186,15 @@ func (a *Archive) parts(l *ledgerlist.Ledger) ([]part, error) {
 			return nil, 0, err
 		}
 		parts := ls.cover(l)
+		if slices.ContainsFunc(parts, part.missing) {
+			return parts, 0, ErrIncomplete // which the cache does not keep: a repair may bring them back
+		}
 		return parts, int64(len(parts)) * 128, nil
 	})
-	if slices.ContainsFunc(parts, part.missing) {
-		a.cache.forget(partsKey(l)) // a repair may bring them back
+	if parts != nil {
+		return parts, nil
 	}
-	return parts, err
+	return nil, err
 }
 
 func (a *Archive) index(l *ledgerlist.Ledger, p part) ([]block, error) {

@@ -1,12 +1,16 @@
 package archive
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"geminga/pkg/backups/objectstore"
 	"geminga/pkg/log/ledgerlist"
+	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/storetest"
 )
 
@@ -54,6 +58,34 @@ func TestEveryMixOfDamageIsRepaired(t *testing.T) {
 			wantEntries(t, a, l, 0, entries[:l.Entries])
 		}
 	}
+}
+
+// lateListings holds back the answers to List, which are out of date by then.
+type lateListings struct {
+	objectstore.Store
+	release chan struct{}
+}
+
+func (s lateListings) List(ctx context.Context, prefix string) ([]objectstore.Object, error) {
+	objects, err := s.Store.List(ctx, prefix)
+	<-s.release
+	return objects, err
+}
+
+// Readers share requests, also with the reading ahead for a reader that has gone.
+func TestAReadAfterARepairGetsNoDamageFromAnEarlierRequest(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		store, entries := &storetest.Store{}, payloads(repeat(10, 9)...)
+		l := extend(t, store, newLedger(7), entries)
+		must(t, store.Delete(t.Context(), store.Keys("")...))
+		late := lateListings{store, make(chan struct{})}
+		a := newArchive(t, late, 16<<20)
+		a.readAhead([]ledgerlist.Ledger{l}, 0, 1)
+		synctest.Wait()
+		repair(t, store, l, entries)
+		time.AfterFunc(time.Second, func() { close(late.release) })
+		wantEntries(t, a, l, 0, entries)
+	})
 }
 
 func TestAShortListIsRepairedBesideALongPart(t *testing.T) {
