@@ -28,7 +28,10 @@ func TestMoves(t *testing.T) {
 	}})
 	testkit.AwaitBrokers(t, c)
 	client, log, seen := testkit.NewClient(t, c.URLs[0]), workload.NewLog(testkit.TopicName(t), 1, 100), workload.NewSeen()
-	consumer := testkit.Must[pulsar.Consumer](t)(client.Subscribe(pulsar.ConsumerOptions{Topic: log.Topic, SubscriptionName: "s"}))
+	const receiverQueue = 1000 // the client can hold as many twice more: for Receive, and as acknowledgements to send
+	consumer := testkit.Must[pulsar.Consumer](t)(client.Subscribe(pulsar.ConsumerOptions{
+		Topic: log.Topic, SubscriptionName: "s", ReceiverQueueSize: receiverQueue,
+	}))
 	producer := testkit.Must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{
 		Topic: log.Topic, DisableBatching: true, SendTimeout: -1,
 	}))
@@ -74,10 +77,16 @@ func TestMoves(t *testing.T) {
 		testkit.Wait(ctx, 100*time.Millisecond)
 	}
 	testkit.AllSucceed(t, received())
-	// A broker gives up on a consumer that has been silent for half a second, as one on an overloaded machine can be.
-	stalled := slices.Max(slices.Concat(gaps, between, moves)) > 400*time.Millisecond
-	if again := int64(seen.Count()) - log.Acked.Load(); again != 0 && !stalled {
-		t.Errorf("the consumer got %d of %d messages again", again, log.Acked.Load())
+	// A broker gives up on a consumer that has been silent for half a second, as one on an overloaded machine can be. Each such move
+	// may repeat what the consumer had. TestMoveWaitsForAcknowledgements of the balancer has the exact times.
+	var stalled int64
+	for i := range moves {
+		if max(between[i], moves[i], gaps[i]) > 400*time.Millisecond {
+			stalled++
+		}
+	}
+	if again := int64(seen.Count()) - log.Acked.Load(); again > stalled*3*receiverQueue {
+		t.Errorf("the consumer got %d of %d messages again, with %d slow moves", again, log.Acked.Load(), stalled)
 	}
 	at := func(all []time.Duration, percent int) time.Duration {
 		return testkit.Round(slices.Sorted(slices.Values(all))[(len(all)*percent-1)/100])

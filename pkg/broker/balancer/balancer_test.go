@@ -136,6 +136,39 @@ func TestMoveTellsTheNextOwner(t *testing.T) {
 	})
 }
 
+// A consumer gets nothing twice unless it is silent for half a second, or needs more than two.
+func TestMoveWaitsForAcknowledgements(t *testing.T) {
+	const messages = 10
+	for pause, again := range map[time.Duration]int{150 * time.Millisecond: 0, 450 * time.Millisecond: 6, 550 * time.Millisecond: 10} {
+		withFleet(t, func(t *testing.T, f *fleet) {
+			a := f.join("a", brokertest.OneBundle)
+			p, k, s := f.client(a), f.client(a), brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1}
+			p.Producer(s.Topic, 1, "")
+			k.Subscribe(s)
+			k.Flow(1, messages)
+			var ids []*pulsarpb.MessageIdData
+			for i := range uint64(messages) {
+				ids = append(ids, p.Publish(1, i, "x"))
+				k.Receive()
+			}
+			b := f.join("b")
+			go f.move(a, "b")
+			for _, id := range ids {
+				brokertest.Elapse(pause)
+				k.Send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_ACK.Enum(), Ack: &pulsarpb.CommandAck{
+					ConsumerId: &s.Id, AckType: pulsarpb.CommandAck_Individual.Enum(), MessageId: []*pulsarpb.MessageIdData{id},
+				}})
+			}
+			brokertest.Elapse(time.Second)
+			f.client(b).Subscribe(s)
+			stats, err := b.TopicStats(t.Context(), s.Topic)
+			if err != nil || int(stats.Subscriptions["s"].MsgBacklog) != again {
+				t.Errorf("with an acknowledgement every %v: %+v, want a backlog of %d: %v", pause, stats.Subscriptions["s"], again, err)
+			}
+		})
+	}
+}
+
 func TestMoveTellsOnlyAddressesThatWork(t *testing.T) {
 	withFleet(t, func(t *testing.T, f *fleet) {
 		outside := func(o *brokertest.Options) { o.Listeners = map[string]string{"outside": "pulsar://outer-" + o.ID} }
