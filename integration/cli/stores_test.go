@@ -99,6 +99,7 @@ func TestACloneDeletesNothingUntilItSeparates(t *testing.T) {
 	clone.ok("produce", "scratch", "x")
 	clone.ok("topics", "delete", "scratch", "--yes")
 	clone.fails(6, "history has forked", "backup", "prune")
+	// A refused prune writes nothing. The clone's first marker comes with its first poll of the store, two seconds after its start.
 	testkit.AwaitTrue(t, "the original to see the clone", func() bool { return original.command("cluster", "status").Run() != nil })
 	original.wantProblem("history has forked")
 	clone.ok("stores", "separate")
