@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/testkit/seeds"
 	"geminga/pkg/testkit/storetest"
 	"geminga/rpc/pulsarpb"
 )
@@ -22,7 +23,7 @@ import (
 func atEveryRequest(t *testing.T, least int, story func(t *testing.T, n int, m mishap) (happened bool)) {
 	for _, m := range mishaps {
 		n := 0
-		for happened := true; happened && !t.Failed(); n++ {
+		for happened := true; happened && !t.Failed(); n += seeds.Step() {
 			t.Run(fmt.Sprint(m.name, " at ", n), func(t *testing.T) {
 				bubble.Test(t, func(t *testing.T) { happened = story(t, n, m) })
 			})

@@ -16,6 +16,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/seeds"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -180,7 +181,7 @@ func onCompactedTopic(t *testing.T, seed uint64, threshold int64, test func(*com
 
 // Whatever is trimmed, reopened or acknowledged in between, consumers get the latest value of each key and all that came later.
 func TestRandomCompaction(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range seeds.Share(uint64(8)) {
 		onCompactedTopic(t, seed, 1<<40, func(c *compactedTopic) {
 			c.Broker.Topics.KeysPerRound(int(seed % 3 * 4))
 			for step := range 200 {

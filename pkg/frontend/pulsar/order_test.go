@@ -163,24 +163,26 @@ func TestPendingLimit(t *testing.T) {
 
 // A consumer that does not read is not sent more than the buffers hold, and goes on when it reads again.
 func TestSlowConsumer(t *testing.T) {
-	s, _ := brokertest.Start(t)
-	in, out := brokertest.Connect(t, s), brokertest.Pipe(t, s)
-	out.Handshake()
-	in.Producer(brokertest.Name(1), 1, "")
-	body := strings.Repeat("x", 10_000)
-	const n = 300
-	for i := range n {
-		in.Publish(1, uint64(i), body)
-	}
-	out.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1})
-	out.Flow(1, n)
-	lt := s.Topics.Serving(brokertest.Name(1))
-	brokertest.Eventually(t, "some of it is sent", func() bool { return lt.Out.Messages.Load() > 0 })
-	for i := range n {
-		if m, _ := out.Receive(); m.MessageId.GetEntryId() != uint64(i) {
-			t.Fatalf("entry %d instead of %d", m.MessageId.GetEntryId(), i)
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := brokertest.Start(t)
+		in, out := brokertest.Connect(t, s), brokertest.Pipe(t, s)
+		out.Handshake()
+		in.Producer(brokertest.Name(1), 1, "")
+		body := strings.Repeat("x", 10_000)
+		const n = 300
+		for i := range n {
+			in.Publish(1, uint64(i), body)
 		}
-	}
+		out.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1})
+		out.Flow(1, n)
+		lt := s.Topics.Serving(brokertest.Name(1))
+		brokertest.Eventually(t, "some of it is sent", func() bool { return lt.Out.Messages.Load() > 0 })
+		for i := range n {
+			if m, _ := out.Receive(); m.MessageId.GetEntryId() != uint64(i) {
+				t.Fatalf("entry %d instead of %d", m.MessageId.GetEntryId(), i)
+			}
+		}
+	})
 }
 
 // A name that is taken is refused while its holder lives, and given when the holder's connection is dead.

@@ -27,6 +27,7 @@ import (
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/testkit/seeds"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -188,7 +189,7 @@ func TestATimeInAnotherUnitFails(t *testing.T) {
 // Whatever the schemas in a batch, a consumer gets what Avro's rules give it, or an error.
 // If the topic has its schema, it gets no error.
 func TestRandomBatchesGiveNoWrongValue(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range seeds.Share(uint64(20)) {
 		r, s := rand.New(rand.NewPCG(seed, 0)), start(t)
 		kinds := [][3]string{
 			{"long", "%d", "%d"}, {"string", `"d%d"`, `"v%d"`}, {`["null","int","string"]`, "null%.0d", "%d"},

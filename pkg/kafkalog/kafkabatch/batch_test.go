@@ -16,6 +16,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/testkit/kafkatest"
+	"geminga/pkg/testkit/seeds"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -348,7 +349,7 @@ func FuzzDecoders(f *testing.F) {
 func TestDamagedInput(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, seed := range fuzzSeeds() {
-		for range 500 {
+		for range seeds.Share(500) {
 			b := slices.Clone(seed[:len(seed)-random.IntN(2)*random.IntN(8)])
 			for range 1 + random.IntN(3) {
 				b[random.IntN(len(b))] = byte(random.Uint32())

@@ -13,13 +13,14 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/logtest"
+	"geminga/pkg/testkit/seeds"
 )
 
 // TestAcknowledgementsSurviveACrashAtEveryRequest: a cursor gets random acknowledgements, of entries and of parts of
 // batches, with and without receipts, while requests fail and groups stop; its owner dies at the n-th request, for every n,
 // before and after that is carried out. What had a receipt is deleted for the next owner; what nobody has asked for is not.
 func TestAcknowledgementsSurviveACrashAtEveryRequest(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range seeds.Share(uint64(4)) {
 		requests, deltas := 0, 0
 		for n := 0; n <= requests; n++ {
 			for _, after := range []bool{false, true} {

@@ -12,14 +12,15 @@ import (
 
 	. "geminga/pkg/remote/client" // see export_test.go
 	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/seeds"
 	"geminga/rpc/pulsarpb"
 )
 
-var seeds = flag.Uint64("client.seeds", 20, "runs of TestRandomFaultsLoseAndStallNothing")
+var runs = flag.Uint64("client.seeds", 20, "runs of TestRandomFaultsLoseAndStallNothing")
 
 // Sizes jump, the queue is tiny, connections are cut and topics unloaded. Every message must come, a reader's once and in order.
 func TestRandomFaultsLoseAndStallNothing(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seeds.Share(*runs) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			onStage(t, func(g *stage) { g.runRandom(seed) }, func(o *brokertest.Options) {
 				o.Topic.Dedup.Enabled, o.Ledger.RetentionTime, o.Ledger.RetentionBytes = true, time.Hour, 1<<30

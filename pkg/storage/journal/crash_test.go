@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/testkit/seeds"
 	"geminga/pkg/testkit/simdisk"
 )
 
@@ -323,11 +324,13 @@ const sweepSteps = 56
 // sweeps multiplies the seeds of the sweeps of crashes, flips and truncations; make campaign WHAT=journal raises it.
 var sweeps = flag.Int("journal.sweeps", 1, "how many times the usual seeds")
 
+func runs(usual int) uint64 { return uint64(seeds.Share(usual * *sweeps)) }
+
 // sweepFaults runs the workload with a fault at the n-th operation of a kind, for every n. Everything must answer, and
 // after the fault nothing must be written; a restart, without or with a loss of power, finds what was acknowledged.
 func sweepFaults(t *testing.T, kind simdisk.OpKind, how string) {
 	hang := how == "hang"
-	for n, hit := int64(1), true; hit; n++ {
+	for n, hit := int64(1), true; hit; n += int64(seeds.Step()) {
 		mem := simdisk.NewMem()
 		inject := simdisk.NewInject(mem)
 		var fault *simdisk.Fault
@@ -377,7 +380,7 @@ func sweepFaults(t *testing.T, kind simdisk.OpKind, how string) {
 func TestCrashSweep(t *testing.T) {
 	t.Parallel()
 	done, recycled, moved := false, 0, 0
-	for n := int64(0); !done; n++ {
+	for n := int64(0); !done; n += int64(seeds.Step()) {
 		mem := simdisk.NewMem()
 		mem.PowerOffAfter(n)
 		w := newWorkload()
@@ -525,7 +528,7 @@ func TestStartFaultSweep(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		mem, w := built(t, closed)
 		removeSummaries(t, mem)
-		for n, hit := int64(1), true; hit; n++ {
+		for n, hit := int64(1), true; hit; n += int64(seeds.Step()) {
 			disk := mem.Crash(0)
 			inject := simdisk.NewInject(disk)
 			fault := inject.FailIf(simdisk.Nth(n, nil), nil)

@@ -119,7 +119,7 @@ func TestBitFlips(t *testing.T) {
 	mem, w := built(t, true)
 	all := regions(t, mem)
 	damaged := 0
-	for seed := range uint64(120 * *sweeps) {
+	for seed := range runs(120) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		r := all[rng.IntN(len(all))]
 		off := r.from + rng.Int64N(r.to-r.from)
@@ -169,7 +169,7 @@ func TestBitFlips(t *testing.T) {
 			damaged++
 		}
 	}
-	if damaged < 6 {
+	if damaged < 6 && !testing.Short() {
 		t.Errorf("only %d of the flips did damage", damaged)
 	}
 }
@@ -191,7 +191,7 @@ func TestTruncatedFiles(t *testing.T) {
 	mem, w := built(t, true)
 	all := regions(t, mem)
 	newest := all[len(all)-1].path
-	for seed := range uint64(40 * *sweeps) {
+	for seed := range runs(40) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		r := all[rng.IntN(len(all))]
 		if r.path == newest {
@@ -250,7 +250,7 @@ func TestBitFlipsAfterKill(t *testing.T) {
 	for all[last].to-all[last].from != batchHeaderLen || all[last].from%sectorSize != 0 {
 		last--
 	}
-	for seed := range uint64(80 * *sweeps) {
+	for seed := range runs(80) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		r := all[rng.IntN(last)]
 		off := r.from + rng.Int64N(r.to-r.from)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"geminga/pkg/storage/vfs"
+	"geminga/pkg/testkit/seeds"
 	"geminga/pkg/testkit/simdisk"
 )
 
@@ -36,7 +37,7 @@ func TestStartSweepOnAFullDisk(t *testing.T) {
 		mustClose(t, j)
 		for _, full := range []*simdisk.Mem{mem, killed} {
 			full.SetCapacity(usedOf(t, full))
-			for n, done := int64(0), false; !done; n++ {
+			for n, done := int64(0), false; !done; n += int64(seeds.Step()) {
 				first := full.Crash(0)
 				first.PowerOffAfter(n)
 				if j, err := Open(testOptions(first)); err == nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"geminga/pkg/storage/vfs"
+	"geminga/pkg/testkit/seeds"
 	"geminga/pkg/testkit/simdisk"
 )
 
@@ -26,7 +27,7 @@ func TestPassingFaultSweep(t *testing.T) {
 	for fault, kinds := range faults {
 		for _, kind := range kinds {
 			t.Run(fmt.Sprint(fault, kind), func(t *testing.T) {
-				for n, hit := int64(1), true; hit; n++ {
+				for n, hit := int64(1), true; hit; n += int64(seeds.Step()) {
 					mem := simdisk.NewMem()
 					inject := simdisk.NewInject(mem)
 					j := mustOpen(t, testOptions(inject))

@@ -40,7 +40,7 @@ func (w *random) faulty(err error) bool {
 // each start sets anew.
 func TestRandomKills(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60 * *sweeps) {
+	for seed := range runs(60) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			w := newRandom(t, seed)
 			w.killed = true

@@ -23,7 +23,7 @@ func TestRandom(t *testing.T) {
 	t.Parallel()
 	var sum randomCounts
 	seeds := []uint64{2491} // which meets a segment without a head behind a gap, when the preparer is slow
-	for seed := range uint64(150 * *sweeps) {
+	for seed := range runs(150) {
 		seeds = append(seeds, seed)
 	}
 	for _, seed := range seeds {
@@ -33,7 +33,7 @@ func TestRandom(t *testing.T) {
 			sum.add(&w.count)
 		})
 	}
-	all := sum.runs == len(seeds) // and not one that was named
+	all := sum.runs > 150 // and not a share of them, or one that was named
 	if all && (sum.crashes < 100 || sum.recycled < 100 || sum.back < 100 || sum.gone < 20 || sum.pending == 0) {
 		t.Errorf("seldom met: %+v", sum)
 	}
@@ -44,7 +44,7 @@ func TestRandom(t *testing.T) {
 func TestRandomOnBadDisks(t *testing.T) {
 	t.Parallel()
 	var sum randomCounts
-	for seed := range uint64(100 * *sweeps) {
+	for seed := range runs(100) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			w := newRandom(t, seed)
 			w.bad = true

@@ -14,7 +14,7 @@ import (
 // there, whatever the next starts read; and no start, nor any read, ever takes for good what was replaced.
 func TestRandomScars(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60 * *sweeps) {
+	for seed := range runs(60) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			w := newRandom(t, seed)
 			w.rng = rand.New(rand.NewPCG(seed, 0x7363617273))

@@ -44,7 +44,7 @@ func OnStage(t *testing.T, set func(*Options), f func(*Stage)) {
 			o.Pulsar.NoPorts, o.Backend, o.Loops, o.ExecutorThreads = true, eventloop.Portable, 1, 1
 			o.Ledger.LedgerStallTimeout = time.Hour
 			o.Cache.CopyEntries = true
-			o.KeepAliveInterval = time.Hour
+			o.KeepAliveInterval, o.Load.ReportEvery = time.Hour, time.Minute // or days of silence cost seconds
 			if set != nil {
 				set(o)
 			}

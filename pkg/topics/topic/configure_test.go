@@ -91,7 +91,7 @@ func TestConfigureArrives(t *testing.T) {
 // Rates of dispatch change while a subscription waits for tokens: to higher ones, to lower ones, to none and back; and each
 // holds from then on.
 func TestConfigureRates(t *testing.T) {
-	const bodies = 100
+	const backlog = 2500 // with invariants, each dispatch checks all that is unacknowledged
 	size := int64(len(entrytest.From(t, "p", 1000, 0)))
 	for what, set := range map[string]func(*Options, int64){
 		"topic":               func(o *Options, r int64) { o.Subscriptions.DispatchRatePerTopic.Messages = r },
@@ -102,7 +102,7 @@ func TestConfigureRates(t *testing.T) {
 			o.Subscriptions.DispatchRatePerTopic.Messages, o.Subscriptions.DispatchRatePerSubscription.Messages = r, 2*r
 		},
 	} {
-		for _, begin := range []int64{0, 1, 500} {
+		for _, begin := range []int64{0, 1, 200} {
 			t.Run(fmt.Sprintf("%s/%d", what, begin), func(t *testing.T) {
 				inWorld(t, func(w *world) {
 					set(&w.options, begin)
@@ -113,8 +113,8 @@ func TestConfigureRates(t *testing.T) {
 					if begin == 0 {
 						w.configure(func(o *Options) { set(o, 1) })
 					}
-					w.publishMany(p, 100*bodies, 0)
-					for _, rate := range []int64{500, 100, 1000, 20} {
+					w.publishMany(p, backlog, 0)
+					for _, rate := range []int64{200, 40, 400, 20} {
 						w.configure(func(o *Options) { set(o, rate) })
 						before, _ := in.count()
 						<-time.After(3 * time.Second)
@@ -126,15 +126,15 @@ func TestConfigureRates(t *testing.T) {
 						}
 					}
 					w.configure(func(o *Options) { set(o, 0) })
-					if n, _ := in.count(); n != 100*bodies {
-						t.Errorf("without a limit %d of %d come", n, 100*bodies)
+					if n, _ := in.count(); n != backlog {
+						t.Errorf("without a limit %d of %d come", n, backlog)
 					}
-					w.configure(func(o *Options) { set(o, 500) })
-					w.publishMany(p, 1000, 0)
+					w.configure(func(o *Options) { set(o, 200) })
+					w.publishMany(p, 400, 0)
 					before, _ := in.count()
 					<-time.After(time.Second)
 					synctest.Wait()
-					if n, _ := in.count(); n-before < 475 || n-before > 525 {
+					if n, _ := in.count(); n-before < 190 || n-before > 210 {
 						t.Errorf("a limit that comes back lets %d pass", n-before)
 					}
 				})

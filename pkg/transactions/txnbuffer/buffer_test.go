@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/seeds"
 	"geminga/pkg/transactions/txn"
 )
 
@@ -138,7 +139,7 @@ func (s *simulation) check() {
 }
 
 func TestRandomOperationsWithCrashes(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range seeds.Share(uint64(60)) {
 		r, s := rand.New(rand.NewPCG(seed, 0)), newSimulation(t)
 		t.Log("seed", seed)
 		decided, newest := map[txn.ID]bool{}, uint64(1)
