@@ -25,8 +25,9 @@ SCHEMA_REGISTRY := $(if $(KAFKA),usual)
 # debugger's tables, and with more memory, the compiler takes a third less time. Profiles and stack traces need no such tables.
 QUICK       = GOFLAGS="-trimpath -buildvcs=false -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'"
 AS_BUILD    = CGO_ENABLED=0 $(QUICK)
-UNIT        = $(AS_BUILD) $(GO) test -vet=off -timeout 20m
-RACE        = GORACE=atexit_sleep_ms=0 $(QUICK) $(GO) test -vet=off -timeout 20m -race -tags invariants
+# With their small heaps, tests would spend up to a third of their time on collecting garbage.
+UNIT        = GOGC=400 $(AS_BUILD) $(GO) test -vet=off -timeout 20m
+RACE        = GOGC=400 GORACE=atexit_sleep_ms=0 $(QUICK) $(GO) test -vet=off -timeout 20m -race -tags invariants
 INTEGRATION = cd integration && $(AS_BUILD) $(GO) test -vet=off -count=1
 SUBJECTS    = ./admin ./cli ./cluster ./messaging ./migration ./replication ./scale ./security ./storage ./stores ./telemetry
 RUN_BENCH   = cd integration && $(AS_BUILD) $(GO) run ./cmd/bench -bin ../$(BIN)
@@ -122,7 +123,7 @@ package: stage $(BIN)/nfpm-$(NFPM)/nfpm ## a .deb and a .tar.gz in bin/dist; tak
 stage: build tabled ## the files of both in bin/stage, with install.sh
 	$(if $(CROSS),$(HOST_GO) build -trimpath -buildvcs=false -o "$(HOST_BIN)/" ./cmd/...)
 	$(if $(CROSS),$(HOST_GO) build -C cmd/tabled -trimpath -buildvcs=false -o "$(HOST_BIN)/" .)
-	$(HOST_GO) build -C tools -trimpath -buildvcs=false -o "$(HOST_BIN)/" ./manual
+	$(QUICK) $(HOST_GO) build -C tools -o "$(HOST_BIN)/" ./manual
 	deploy/package/stage.sh $(BIN) "$(HOST_BIN)"
 
 $(BIN)/nfpm-$(NFPM)/nfpm:
@@ -158,17 +159,18 @@ test.allocations: ## the tests of allocations once more without invariants, whic
 test.bookie: ## clusters of bookies in one process, with invariants
 	$(UNIT) -tags invariants ./pkg/storage/bookie
 
-# The detector makes sweeps, properties and clusters several times slower. campaign.race runs them all with it.
-SLOW_IN_RACE     := Random|Sweep|BitFlips|IsPrecise|ConfigureRates|JoinsAndLeaves|AtEveryRequest|LargestStateFits|NeedsRoom|ManyBlocks|NarrowLine|FrozenFollower
-SLOW_IN_RACE     := $(SLOW_IN_RACE)|TakesNoOtherMessage|CompactionCutShort|DueForCompaction|CompactionOfKafka|SingleMessagesOfPulsar|InflatingHasALimit|DamagedInput|TheLogStaysShort|InPages|EntriesOfEverySize|KillsLoseNoCommit
-SLOW_IN_RACE     := $(SLOW_IN_RACE)|NoConsumerSkipsRecordsAfterARestore|PackagesAreRestored|RestoredTopicIsNotDeleted|BothHistoriesGoOn|OpenedAgainAfterAnyFailure|NoOffsetIsGivenTwice
-SLOW_IN_RACE     := $(SLOW_IN_RACE)|HoldsDoNotPileUp|TheBookiesReplace|BeginTheChosenGap|OffsetsAfterTheBackup|TheScheduleAndItsRetention|AreNoFork|AnAdoptedCluster
-SLOW_IN_RACE     := $(SLOW_IN_RACE)|LargeFrames|LastAnswerArrives|CostNothing|LaneNoticesFlips|NotOnTheTopicsExecutor
-CLUSTERS_IN_RACE := Services|Backfill|Restarts|LeadGoesBack|MoveIsSettledUnderLoad|DamagedRecordIsFetched|CompareWhileWriting|DeletesMakeRoom
-RACE_PACKAGES    := ./...
-test.race: ## most of both again, with the race detector; takes RACE_PACKAGES
-	$(RACE) -skip '$(SLOW_IN_RACE)' $$($(GO) list $(RACE_PACKAGES) | grep -vxE 'geminga/pkg(/storage/bookie)?')
-	$(RACE) -run '^Test($(CLUSTERS_IN_RACE))$$' ./pkg/storage/bookie
+# The detector makes a test about ten times slower. So random tests and sweeps run a tenth of their cases (-short), and those that
+# move many bytes or let days pass run only without it. campaign.race runs everything with it.
+MANY_BYTES    := EntriesOfEverySize|InPages|PackagesAreRestored|IsPrecise|InflatingHasALimit|LargestStateFits|NeedsRoom|KeepSnapshotsSmall
+MANY_BYTES    := $(MANY_BYTES)|LargeFrames|LastAnswerArrives|CostNothing|NoticesFlips|OfDamagedPages|IndexAgainstModel|NotOnTheTopicsExecutor
+MANY_DAYS     := RandomAcrossProtocols|DueForCompaction|BothHistoriesGoOn|TheScheduleAndItsRetention|TheBookiesReplace|HoldsDoNotPileUp
+MANY_DAYS     := $(MANY_DAYS)|SkipsRecordsAfterARestore|RestoredTopicIsNotDeleted|BeginTheChosenGap
+MANY_BOOKIES  := TornEnds|OverlappingFaults|ClusterGrows|GrowthAmidLosses|TooLargeToGrow|FormerSoleVoter|TooSmallDisk|AddressOfALostBookie
+# Packages whose code or tests start goroutines, have locks, or use something that does.
+CONCURRENT    := ^\s*go |\.Go\(|AfterFunc|"sync|synctest|httptest\.New\w*Server|sys/(jobs|executor)"|testkit/(bubble|(broker|bookie|gateway|log|storage)test)"
+RACE_PACKAGES  = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=tabled --exclude-dir=testdata '$(CONCURRENT)' ./cmd ./rpc ./pkg/*/)))
+test.race: ## both again with the race detector, in all packages that have goroutines; takes RACE_PACKAGES
+	$(RACE) -short -skip '$(MANY_BYTES)|$(MANY_DAYS)|$(MANY_BOOKIES)' $(RACE_PACKAGES)
 
 # A number of runs: before Go 1.27 a time that is over fails now and then with "context deadline exceeded" (go.dev/issue/75804).
 test.fuzz: ## the decoders of frames, commands and entries, FUZZTIME each
