@@ -6,6 +6,7 @@ import (
 	"io"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"geminga/pkg/storage/vfs"
 )
@@ -71,6 +72,7 @@ type Fault struct {
 	match   func(Op) bool
 	err     error
 	hang    bool
+	delay   time.Duration
 	tear    bool
 	reached chan struct{}
 	release chan struct{}
@@ -96,6 +98,11 @@ func (i *Inject) FailIf(match func(Op) bool, err error) *Fault {
 // HangIf makes operations that match wait for Release.
 func (i *Inject) HangIf(match func(Op) bool) *Fault {
 	return i.add(&Fault{match: match, hang: true})
+}
+
+// DelayIf makes operations that match take some time, or until Release.
+func (i *Inject) DelayIf(match func(Op) bool, d time.Duration) *Fault {
+	return i.add(&Fault{match: match, delay: d})
 }
 
 // TearIf makes writes that match fail with ErrInjected after their first half reached the FS below.
@@ -168,6 +175,13 @@ func (f *Fault) act(name string) error {
 		return nil
 	}
 	f.once.Do(func() { close(f.reached) })
+	if f.delay > 0 {
+		select {
+		case <-f.release:
+		case <-time.After(f.delay):
+		}
+		return nil
+	}
 	if f.hang {
 		<-f.release
 		return nil

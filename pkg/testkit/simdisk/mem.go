@@ -78,6 +78,17 @@ func (m *Mem) PowerOffAfter(n int64) {
 	m.cutAfter = m.ops + n
 }
 
+// Kill returns the file system as the next process finds it after this one was killed: nothing is lost, what was not synced still
+// is not, and the locks are free. The receiver fails from then on, as after a power cut.
+func (m *Mem) Kill() *Mem {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	next := NewMem()
+	next.dirs, next.capacity = m.dirs, m.capacity
+	m.dirs, m.cutAfter = map[string]*memDir{}, m.ops
+	return next
+}
+
 // SetCapacity makes allocations beyond a total of n bytes fail with ErrNoSpace.
 func (m *Mem) SetCapacity(n int64) {
 	m.mu.Lock()
