@@ -97,7 +97,7 @@ func (s *Server) assemble() (err error) {
 		},
 	}, s.Metadata, s.Catalog.Namespaces, s.Owners, s.Topics)
 	s.Ingress, err = ingress.New(ingress.Options{
-		Loops: o.Loops, Backend: o.Backend, Admission: o.Admission, Limits: o.Limits, VerifyClient: o.VerifyClient,
+		Loops: o.Loops, Backend: o.Backend, Admission: o.Admission, Limits: o.Limits, VerifyClient: o.VerifyClient, Network: o.Network,
 		MaxPendingSends: o.MaxPendingPublishRequestsPerConnection, MaxPublishGroupWait: o.MaxPublishGroupWait,
 		CommitTime: o.CommitTime, ReadTimeout: 2 * o.KeepAliveInterval, Logger: s.log, MeterProvider: o.MeterProvider,
 	}, s.Metadata)

@@ -1,5 +1,5 @@
 // Package broker opens and closes the core of brokerd, which knows no wire protocol, and applies the settings that are stored for
-// the cluster. Front ends use the core and never each other; cmd/brokerd joins them.
+// the cluster. Front ends use the core and never each other; cmd/internal/brokerd joins them.
 //
 // Each part imports only those above it:
 //

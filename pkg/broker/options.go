@@ -44,6 +44,7 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/eventloop"
+	"geminga/pkg/sys/network"
 	"geminga/pkg/topics/topic"
 )
 
@@ -69,6 +70,7 @@ type Options struct {
 	// VerifyClient checks the certificates of clients if TLSConfig accepts them unchecked.
 	VerifyClient func([]*x509.Certificate) ([][]*x509.Certificate, error)
 
+	Network network.Network // of the front ends' ports; nil: the operating system's
 	Bookies sharedlog.Bookies
 	Store   metastore.Async
 	Watch   metastore.Watch   // nil: owner records are not watched; a lost topic is noticed by its next write

@@ -169,14 +169,19 @@ func (c *Config) checkBackupInterval() error {
 	return nil
 }
 
-// AddStores gives the options of a broker their object stores. It sends no request.
-func (c *Config) AddStores(o *broker.Options) (err error) {
+// AddStores gives the options of a broker their object stores. It sends no request. A nil open means objectstore.Open.
+func (c *Config) AddStores(o *broker.Options, open func(objectstore.Address) (objectstore.Store, error)) (err error) {
+	if open == nil {
+		open = func(a objectstore.Address) (objectstore.Store, error) {
+			return objectstore.Open(a, c.stores.credentials)
+		}
+	}
 	o.Tiering.Stores, o.Tiering.CacheBytes = c.stores.all(), int64(c.stores.cacheMB)<<20
 	o.Backup.Retention = time.Duration(c.stores.retentionHours) * time.Hour
 	o.Backup.VerifyRate = int64(c.stores.verifyMB) << 20
 	for i := range o.Tiering.Stores {
 		store := &o.Tiering.Stores[i]
-		store.Store, err = objectstore.Open(store.Address, c.stores.credentials)
+		store.Store, err = open(store.Address)
 		if err != nil {
 			return fmt.Errorf("the object store %s: %w", store.Name, err)
 		}
@@ -184,7 +189,7 @@ func (c *Config) AddStores(o *broker.Options) (err error) {
 	if o.Tables.StoreURL == "" {
 		return nil
 	}
-	o.Tables.Store, err = objectstore.Open(o.Tables.Address, c.stores.credentials)
+	o.Tables.Store, err = open(o.Tables.Address)
 	if err != nil {
 		return fmt.Errorf("tableStore: %w", err)
 	}

@@ -44,7 +44,7 @@ func TestStoreSettingsArrive(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := c.BrokerOptions()
-	if err := c.AddStores(&o); err != nil {
+	if err := c.AddStores(&o, nil); err != nil {
 		t.Fatal(err)
 	}
 	if o.Tiering.Uploads != 5 {

@@ -3,6 +3,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -147,6 +148,7 @@ type LogOptions struct {
 	Format string // text or json
 	// InForce, if not nil, gets the Level, and can change it later.
 	InForce *slog.LevelVar
+	Output  io.Writer // nil: standard error
 }
 
 // ParseLevel reads the setting logLevel.
@@ -157,7 +159,7 @@ func ParseLevel(text string) (level slog.Level, _ error) {
 	return level, nil
 }
 
-// NewLogger writes to standard error.
+// NewLogger returns an error for a bad level or format.
 func NewLogger(o LogOptions) (*slog.Logger, error) {
 	level, err := ParseLevel(o.Level)
 	if err != nil {
@@ -168,11 +170,12 @@ func NewLogger(o LogOptions) (*slog.Logger, error) {
 		o.InForce.Set(level)
 		opts.Level = o.InForce
 	}
+	output := cmp.Or[io.Writer](o.Output, os.Stderr)
 	switch o.Format {
 	case "text":
-		return slog.New(slog.NewTextHandler(os.Stderr, opts)), nil
+		return slog.New(slog.NewTextHandler(output, opts)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(os.Stderr, opts)), nil
+		return slog.New(slog.NewJSONHandler(output, opts)), nil
 	}
 	return nil, fmt.Errorf("logFormat: %q is none of text, json", o.Format)
 }

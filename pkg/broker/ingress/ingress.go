@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/storage/metastore"
 	"geminga/pkg/sys/eventloop"
 	"geminga/pkg/sys/jobs"
+	"geminga/pkg/sys/network"
 	"geminga/pkg/topics/ratelimit"
 )
 
@@ -19,6 +20,7 @@ import (
 type Options struct {
 	Loops               int
 	Backend             eventloop.Backend // of the ports without TLS
+	Network             network.Network   // of the ports; nil: the operating system's
 	Admission           Admission
 	Limits              Limits
 	MaxPendingSends     int           // of one connection
@@ -68,7 +70,7 @@ func New(o Options, meta *metastore.Store) (_ *Server, err error) {
 	s.Group, err = eventloop.New(&handler{s}, eventloop.Options{
 		Loops: o.Loops, Backend: o.Backend, MaxConns: maxConns(o.Limits.Connections), Logger: o.Logger, MeterProvider: o.MeterProvider,
 		RootMin: a.RecvMin, RootStart: a.RecvStart, RootMax: a.RecvMax, HighWater: a.HighWater, LowWater: a.LowWater,
-		MaxOutbound: max(0, a.MaxOutbound), VerifyClient: o.VerifyClient,
+		MaxOutbound: max(0, a.MaxOutbound), VerifyClient: o.VerifyClient, Network: o.Network,
 	})
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/sys/cluster"
+	"geminga/pkg/sys/network"
 )
 
 // Members is the live brokers: those in the gossip, less those whose port has refused connections for a while. Before gossip
@@ -32,9 +33,9 @@ func (m *Members) Follow(gossip *cluster.Cluster) { m.cluster.Store(gossip) }
 func (m *Members) Gossip() *cluster.Cluster { return m.cluster.Load() }
 
 // CheckForStrangers makes a member count as gone when a broker of another cluster answers at its address. The transport must add
-// the cluster's UUID, and no credentials. Call it before any other method.
-func (m *Members) CheckForStrangers(transport http.RoundTripper, tls bool, log *slog.Logger) {
-	check := &strangerCheck{members: m, transport: transport, tls: tls, log: log}
+// the cluster's UUID, and no credentials. n may be nil. Call it before any other method.
+func (m *Members) CheckForStrangers(n network.Network, transport http.RoundTripper, tls bool, log *slog.Logger) {
+	check := &strangerCheck{members: m, network: n, transport: transport, tls: tls, log: log}
 	m.ports.dial = check.dial
 }
 

@@ -1,11 +1,13 @@
 package membership
 
 import (
+	"context"
 	"errors"
-	"net"
 	"sync"
 	"syscall"
 	"time"
+
+	"geminga/pkg/sys/network"
 )
 
 const (
@@ -102,7 +104,7 @@ func (r *portProber) startLocked(addr string, p *probe) {
 func (r *portProber) probe(addr string, p *probe) {
 	dial := r.dial
 	if dial == nil {
-		dial = dialTCP
+		dial = func(addr string) error { return dialTCP(nil, addr) }
 	}
 	err := dial(addr)
 	r.mu.Lock()
@@ -142,8 +144,10 @@ func (p *probe) accepts(now time.Time) bool {
 	return p.refusedSince.IsZero() && (p.silentSince.IsZero() || now.Sub(p.silentSince) >= silentFor)
 }
 
-func dialTCP(addr string) error {
-	c, err := net.DialTimeout("tcp", addr, probeTimeout)
+func dialTCP(n network.Network, addr string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	defer cancel()
+	c, err := network.Dial(ctx, n, addr)
 	if err == nil {
 		c.Close()
 	}

@@ -12,12 +12,14 @@ import (
 
 	"geminga/pkg/sys/cluster"
 	"geminga/pkg/sys/clusteruuid"
+	"geminga/pkg/sys/network"
 )
 
 // strangerCheck finds out that a broker of another cluster has the address of a member. Gossip takes several seconds to
 // declare the member dead, and clients that were sent there meanwhile would store their messages in the other cluster.
 type strangerCheck struct {
 	members   *Members
+	network   network.Network
 	transport http.RoundTripper // adds the UUID, and no credentials
 	tls       bool
 	log       *slog.Logger
@@ -30,7 +32,7 @@ var errStranger = fmt.Errorf("%w: %w", clusteruuid.ErrStranger, syscall.ECONNREF
 
 // dial is dialTCP, and then asks the member's web port. If that does not answer, the last answer holds.
 func (c *strangerCheck) dial(addr string) error {
-	if err := dialTCP(addr); err != nil {
+	if err := dialTCP(c.network, addr); err != nil {
 		return err
 	}
 	all := c.members.gossiped()

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"net/http"
 	"time"
+
+	"geminga/pkg/sys/network"
 )
 
 // Check is one condition of readiness.
@@ -19,7 +21,8 @@ type Check struct {
 
 // Options of the HTTP port. Whatever is nil is not served.
 type Options struct {
-	Address string // host:port, for Open
+	Address string          // host:port, for Open
+	Network network.Network // of that address; nil: the operating system's
 
 	TLS *tls.Config // makes Open serve https
 	// VerifyClient checks the certificates of clients if TLS accepts them unchecked.

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"geminga/pkg/sys/network"
 )
 
 // Server is a listening HTTP port.
@@ -34,7 +36,7 @@ func Open(o Options, guard Guard) (*Server, error) {
 // Serve listens on Options.Address and serves h until Close. guard may be nil.
 func Serve(o Options, h http.Handler, guard Guard) (*Server, error) {
 	o.EnsureDefaults()
-	listener, err := net.Listen("tcp", o.Address)
+	listener, err := network.Listen(o.Network, o.Address)
 	if err != nil {
 		return nil, fmt.Errorf("HTTP port: %w", err)
 	}

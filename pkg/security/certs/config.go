@@ -8,6 +8,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"geminga/pkg/sys/network"
 )
 
 // Server returns a copy of base, which may be nil, that presents the current certificate and checks clients against the
@@ -95,9 +97,19 @@ func (s *Source) Client(base *tls.Config, host string) *tls.Config {
 // Dialer returns a function for http.Transport.DialTLSContext and the like. It connects as Client says, and completes the
 // handshake.
 func (s *Source) Dialer(base *tls.Config) func(ctx context.Context, network, address string) (net.Conn, error) {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		d := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: s.Client(base, address)}
-		return d.DialContext(ctx, network, address)
+	return func(ctx context.Context, _, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		raw, err := network.Dial(ctx, s.opts.Network, address)
+		if err != nil {
+			return nil, err
+		}
+		secured := tls.Client(raw, s.Client(base, address))
+		if err := secured.HandshakeContext(ctx); err != nil {
+			_ = raw.Close()
+			return nil, err
+		}
+		return secured, nil
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
+
+	"geminga/pkg/sys/network"
 )
 
 // Options names the files of a Source. All are PEM, unless they have a Decoder.
@@ -25,6 +27,8 @@ type Options struct {
 	// TrustFile holds one or more CAs. Without it a client trusts the system's CAs, and a server trusts no client.
 	TrustFile               string
 	DecodePair, DecodeTrust Decoder
+	// Network is what Dialer connects on; nil: the operating system's.
+	Network network.Network
 	// Refresh is the time between two reads. The default is a second.
 	Refresh       time.Duration
 	Logger        *slog.Logger

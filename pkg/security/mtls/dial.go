@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"geminga/pkg/sys/network"
 	"geminga/pkg/sys/rawconn"
 )
 
@@ -20,15 +21,22 @@ var (
 
 // Dialer returns the function that connects to bookies, or nil if plain TCP does.
 func (e *Endpoint) Dialer() func(ctx context.Context, address string) (net.Conn, error) {
-	if e == nil || e.opts.DialPlain {
-		return nil
-	}
-	return e.dial
+	return e.DialerOn(nil)
 }
 
-func (e *Endpoint) dial(ctx context.Context, address string) (net.Conn, error) {
-	raw, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if err != nil || e.Dialer() == nil {
+// DialerOn is Dialer for a network, which may be nil.
+func (e *Endpoint) DialerOn(n network.Network) func(ctx context.Context, address string) (net.Conn, error) {
+	if n == nil && e.dialsPlain() {
+		return nil
+	}
+	return func(ctx context.Context, address string) (net.Conn, error) { return e.dial(ctx, n, address) }
+}
+
+func (e *Endpoint) dialsPlain() bool { return e == nil || e.opts.DialPlain }
+
+func (e *Endpoint) dial(ctx context.Context, n network.Network, address string) (net.Conn, error) {
+	raw, err := network.Dial(ctx, n, address)
+	if err != nil || e.dialsPlain() {
 		return raw, err
 	}
 	secured := tls.Client(rawconn.Wrap(raw), e.source.Client(baseConfig(), address))
@@ -48,13 +56,18 @@ func (e *Endpoint) dial(ctx context.Context, address string) (net.Conn, error) {
 // Diagnose connects to bookies and returns what is wrong with TLS, if anything. Call it after a failure, because
 // gRPC's errors hide the cause. A bookie that is down is no error here.
 func (e *Endpoint) Diagnose(ctx context.Context, addresses []string) error {
+	return e.DiagnoseOn(ctx, nil, addresses)
+}
+
+// DiagnoseOn is Diagnose for a network, which may be nil.
+func (e *Endpoint) DiagnoseOn(ctx context.Context, n network.Network, addresses []string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	errs := make([]error, len(addresses))
 	var wg sync.WaitGroup
 	for i, address := range addresses {
 		wg.Go(func() {
-			if err := e.greet(ctx, address); err != nil && !isNetworkError(err) {
+			if err := e.greet(ctx, n, address); err != nil && !isNetworkError(err) {
 				errs[i] = fmt.Errorf("bookie %s: %w", address, err)
 			}
 		})
@@ -64,8 +77,8 @@ func (e *Endpoint) Diagnose(ctx context.Context, addresses []string) error {
 }
 
 // greet begins HTTP/2, and looks at the first byte of the answer.
-func (e *Endpoint) greet(ctx context.Context, address string) error {
-	c, err := e.dial(ctx, address)
+func (e *Endpoint) greet(ctx context.Context, n network.Network, address string) error {
+	c, err := e.dial(ctx, n, address)
 	if err != nil {
 		return err
 	}

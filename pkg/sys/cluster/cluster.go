@@ -113,7 +113,11 @@ func (c *Cluster) config() (*memberlist.Config, error) {
 	config.Logger = c.listLog
 	config.Delegate = delegate{&c.description}
 	config.Transport = c.opts.transport
-	return config, c.encrypt(config)
+	err = c.encrypt(config)
+	if err == nil && c.opts.Network != nil {
+		config.Transport, err = openTransport(c.opts.Network, c.opts.Bind)
+	}
+	return config, err
 }
 
 // resolve turns a name into the IP that gossip needs.

@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"geminga/pkg/sys/clusteruuid"
+	"geminga/pkg/sys/network"
 )
 
 // Role says what a member does.
@@ -40,6 +41,8 @@ type Options struct {
 
 	// Bind is the host:port that gossip listens on, UDP and TCP. Port 0 takes a free one.
 	Bind string
+	// Network is what Bind is an address of; nil: the operating system's.
+	Network network.Network
 	// Advertise is the host:port that others use instead, when it differs.
 	Advertise string
 	// Join are host:port of other members. They need not be up, and may include this one.

@@ -96,7 +96,7 @@ func (g *Group) RootBytes() int64 { return g.pool.bytes.Load() }
 // Listen serves TCP connections to addr with the backend of the Options. It returns the address that is listened on,
 // which tells the port when addr names port 0.
 func (g *Group) Listen(ctx context.Context, network, addr string) (net.Addr, error) {
-	ln, err := listenConfig().Listen(ctx, network, addr)
+	ln, err := g.openPort(ctx, network, addr)
 	if err != nil {
 		return nil, fmt.Errorf("event loops: %w", err)
 	}
@@ -105,6 +105,13 @@ func (g *Group) Listen(ctx context.Context, network, addr string) (net.Addr, err
 		return at, g.acceptSockets(ln)
 	}
 	return at, g.acceptPortable(ln)
+}
+
+func (g *Group) openPort(ctx context.Context, network, addr string) (net.Listener, error) {
+	if n := g.options.Network; n != nil {
+		return n.Listen(addr)
+	}
+	return listenConfig().Listen(ctx, network, addr)
 }
 
 // Serve serves an existing connection of any kind, with a reader and a writer goroutine. The Group closes conn, even if

@@ -10,6 +10,8 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
+
+	"geminga/pkg/sys/network"
 )
 
 // Backend says how sockets are served. TLS and in-memory connections are always served by goroutines.
@@ -39,6 +41,8 @@ type Options struct {
 	// MaxOutbound bounds the unwritten output of all connections; 0: no limit. Each loop has an equal share. Above it, a
 	// connection is writable only when it has no output left (Loop.OutboundRoom).
 	MaxOutbound int64
+	// Network is where Listen and ListenTLS open their ports; nil: the operating system's. Any other makes the backend Portable.
+	Network network.Network
 	// VerifyClient checks, for Conn.PeerChain, certificates that a TLS handshake has accepted unchecked.
 	VerifyClient func([]*x509.Certificate) ([][]*x509.Certificate, error)
 
@@ -64,6 +68,9 @@ func (o *Options) EnsureDefaults() {
 		o.Name = "io"
 	}
 	def(&o.Loops, DefaultLoops(runtime.GOMAXPROCS(0)))
+	if o.Network != nil {
+		o.Backend = Portable
+	}
 	if o.Backend == DefaultBackend {
 		o.Backend = defaultBackend
 	}

@@ -16,7 +16,7 @@ import (
 // ListenTLS serves TLS connections to addr, each with goroutines of its own, on the same loops. The handshake follows
 // Opened, on the goroutine that reads; the handler limits its time by closing connections that stay silent.
 func (g *Group) ListenTLS(ctx context.Context, network, addr string, config *tls.Config) (net.Addr, error) {
-	ln, err := listenConfig().Listen(ctx, network, addr)
+	ln, err := g.openPort(ctx, network, addr)
 	if err != nil {
 		return nil, fmt.Errorf("event loops: %w", err)
 	}

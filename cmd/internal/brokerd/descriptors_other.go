@@ -1,0 +1,5 @@
+//go:build !linux && !darwin
+
+package brokerd
+
+func openFiles() uint64 { return 0 }
