@@ -1,6 +1,7 @@
-// Package model has no code but its test, which runs a broker with both protocols under random operations in virtual time, beside
-// a model of what every reader is owed. It is the place where features meet, so every new one gets its operations and its rule
-// here.
+// Package model says what every reader is owed, and which rule takes what away. Only tests use it. Its own test runs one broker with
+// both protocols under random operations in virtual time, on bookies that are a stand-in, so that days pass quickly.
+// cmd/internal/simulation holds a whole cluster under faults to the same rules. These are the places where features meet, so every
+// new one gets its operations and its rule there.
 //
 // The test checks these promises:
 //
@@ -15,9 +16,8 @@
 //   - A stream consumer of a scalable topic gets each key in order, across splits and merges.
 //   - A table gets each record once. It keeps its positions across crashes and restores, and a stale writer cannot commit.
 //
-// The files are:
+// The files of the test are:
 //
-//	rules_test.go    what readers are owed, and which rule takes what away
 //	steps_test.go    the random operations
 //	world_test.go    the broker, its crashes, and time
 //	stores_test.go   offloading, backups, and the loss of all disks

@@ -14,19 +14,19 @@ const importSource = "kafka/topic"
 
 // moveFromKafka gives a new topic the history of one on a Kafka, with gaps and ended transactions. Its records are then owed like
 // any others.
-func (w *world) moveFromKafka(t *topic) {
+func (w *world) moveFromKafka(t *Topic) {
 	w.setMark(t, kmsg.IncrementalAlterConfigOpSet)
-	for _, p := range t.partitions {
+	for _, p := range t.Partitions {
 		s := kafkaimport.Stretch{Source: importSource, Start: pick[int64](w, 0, 1000)}
 		s.Until = s.Start
 		for range w.random.IntN(7) {
 			w.addHistory(p, &s)
 		}
 		s.Until += pick[int64](w, 0, 1, 9)
-		w.note("import %v into %s, from offset %d to %d", p.records, p.name.Local, s.Start, s.Until)
+		w.note("import %v into %s, from offset %d to %d", p.Records, p.Name.Local, s.Start, s.Until)
 		c := w.dialKafka()
 		req := &kmsg.ProduceRequest{Version: 12, TransactionID: new(kafkaimport.TransactionalID), Topics: []kmsg.ProduceRequestTopic{
-			{Topic: t.name.Local, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.index, Records: s.Encode()}}},
+			{Topic: t.Name.Local, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Index, Records: s.Encode()}}},
 		}}
 		call(w, c, req, func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 		hangUp(c.Conn)
@@ -34,19 +34,19 @@ func (w *world) moveFromKafka(t *topic) {
 	w.setMark(t, kmsg.IncrementalAlterConfigOpDelete)
 }
 
-func (w *world) addHistory(p *partition, s *kafkaimport.Stretch) {
+func (w *world) addHistory(p *Partition, s *kafkaimport.Stretch) {
 	const producer, size = 5, 4
-	txn, first := pick(w, nil, &transaction{outcome: committed}, &transaction{outcome: aborted}), s.Until+pick[int64](w, 0, 3)
+	txn, first := pick(w, nil, &Transaction{Outcome: Committed}, &Transaction{Outcome: Aborted}), s.Until+pick[int64](w, 0, 3)
 	var records []kafkatest.Record
 	for offset := first; offset < first+size; offset++ {
 		if w.oneIn(2) {
 			continue
 		}
 		r := w.newRecord(p, txn, 1)
-		r.key, r.timestamp = cmp.Or(r.key, "a"), 1000
-		w.store(p, r)
-		w.learnOffset(p, r, offset)
-		records = append(records, kafkatest.Record{Offset: offset, Timestamp: r.timestamp, Key: []byte(r.key), Value: w.kafkaValue(r)})
+		r.Key, r.Timestamp = cmp.Or(r.Key, "a"), 1000
+		w.Store(p, r)
+		w.LearnOffset(p, r, offset)
+		records = append(records, kafkatest.Record{Offset: offset, Timestamp: r.Timestamp, Key: []byte(r.Key), Value: w.kafkaValue(r)})
 	}
 	s.Until = first + size
 	if txn == nil {
@@ -54,19 +54,19 @@ func (w *world) addHistory(p *partition, s *kafkaimport.Stretch) {
 		return
 	}
 	s.Batches = append(s.Batches, kafkaimport.Batch{
-		Data: kafkatest.Stored(first, s.Until, records, kafkatest.InTransaction(producer)), Aborted: txn.outcome == aborted,
+		Data: kafkatest.Stored(first, s.Until, records, kafkatest.InTransaction(producer)), Aborted: txn.Outcome == Aborted,
 	})
 	if !w.oneIn(3) { // otherwise Kafka has compacted the marker away during a pause of the copy
-		s.Batches = append(s.Batches, kafkaimport.Batch{Data: kafkatest.Marker(s.Until, producer, txn.outcome == committed)})
+		s.Batches = append(s.Batches, kafkaimport.Batch{Data: kafkatest.Marker(s.Until, producer, txn.Outcome == Committed)})
 	}
 	s.Until++
 }
 
-func (w *world) setMark(t *topic, op kmsg.IncrementalAlterConfigOp) {
+func (w *world) setMark(t *Topic, op kmsg.IncrementalAlterConfigOp) {
 	c := w.dialKafka()
 	defer hangUp(c.Conn)
 	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.name.Local,
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name.Local,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
 			{Name: kafkaimport.Config, Op: op, Value: new(kafkaimport.Mark{Source: importSource}.String())},
 		},

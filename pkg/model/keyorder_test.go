@@ -17,32 +17,32 @@ type keyConsumer struct {
 
 type queuedEntry struct {
 	ids     []*pulsarpb.MessageIdData
-	records []*record
+	records []*Record
 }
 
-func (c *keyConsumer) has(r *record) bool {
+func (c *keyConsumer) has(r *Record) bool {
 	return slices.ContainsFunc(c.queue, func(e queuedEntry) bool { return slices.Contains(e.records, r) })
 }
 
 // keyRun is one run of a Key_Shared subscription's consumers in a partition.
 type keyRun struct {
 	*world
-	reader    *reader
-	partition *partition
-	place     *place
+	reader    *Reader
+	partition *Partition
+	place     *Place
 	consumers []*keyConsumer
 }
 
 // readByKey lets consumers join, work and leave. With toEnd they then process everything. Otherwise they leave batches of which
 // only some messages are acknowledged to the next run, which may find another broker.
-func (w *world) readByKey(t *topic, r *reader, toEnd bool) {
-	for _, p := range t.partitions {
-		run := keyRun{world: w, reader: r, partition: p, place: r.places[p.index]}
+func (w *world) readByKey(t *Topic, r *Reader, toEnd bool) {
+	for _, p := range t.Partitions {
+		run := keyRun{world: w, reader: r, partition: p, place: r.Places[p.Index]}
 		for range 1 + w.random.IntN(maxKeyConsumers) {
 			run.join()
 		}
-		if !run.place.holds {
-			run.place.beginHolding(p, nil)
+		if !run.place.Holds {
+			run.place.BeginHolding(p, nil)
 		}
 		for range w.random.IntN(6) {
 			run.receive()
@@ -70,10 +70,10 @@ func (k *keyRun) step() {
 }
 
 func (k *keyRun) join() {
-	k.note("a consumer joins the Key_Shared subscription %s of %s", k.reader.name, k.partition.name.Local)
+	k.note("a consumer joins the Key_Shared subscription %s of %s", k.reader.Name, k.partition.Name.Local)
 	c := &keyConsumer{Peer: k.dialPulsar()}
 	c.Subscribe(brokertest.Subscribing{
-		Topic: k.partition.name.String(), Name: k.reader.name, Id: 1, Kind: pulsarpb.CommandSubscribe_Key_Shared,
+		Topic: k.partition.Name.String(), Name: k.reader.Name, Id: 1, Kind: pulsarpb.CommandSubscribe_Key_Shared,
 		Schema: k.consumerSchema(),
 	})
 	k.consumers = append(k.consumers, c)
@@ -93,7 +93,7 @@ func (k *keyRun) process(c *keyConsumer, n int) {
 			ConsumerId: new(uint64(1)), AckType: pulsarpb.CommandAck_Individual.Enum(), MessageId: e.ids, RequestId: c.Id(),
 		}})
 		for _, r := range e.records {
-			k.place.finished[r] = true
+			k.place.Finished[r] = true
 		}
 	}
 	c.queue = c.queue[n:]
@@ -104,12 +104,12 @@ func (k *keyRun) process(c *keyConsumer, n int) {
 func (k *keyRun) receive() {
 	for i, c := range k.consumers {
 		entries := k.receiveAll(c.Peer)
-		k.applyRules()
+		k.ApplyRules()
 		for _, e := range entries {
 			c.queue = append(c.queue, queuedEntry{ids: e.ids})
 			last := &c.queue[len(c.queue)-1]
 			for _, d := range e.messages {
-				r := k.identify(k.reader, k.partition, d)
+				r := k.Identify(k.reader, k.partition, d)
 				k.note("its consumer %d gets %v", i, r)
 				k.checkTurn(c, r)
 				last.records = append(last.records, r)
@@ -119,19 +119,19 @@ func (k *keyRun) receive() {
 }
 
 // checkTurn wants every earlier record with the same key to be processed, or in front of this one in the same queue.
-func (k *keyRun) checkTurn(c *keyConsumer, r *record) {
-	if k.place.finished[r] || slices.ContainsFunc(k.consumers, func(other *keyConsumer) bool { return other.has(r) }) {
-		k.t.Fatalf("the Key_Shared subscription %s got %v twice", k.reader.name, r)
+func (k *keyRun) checkTurn(c *keyConsumer, r *Record) {
+	if k.place.Finished[r] || slices.ContainsFunc(k.consumers, func(other *keyConsumer) bool { return other.has(r) }) {
+		k.t.Fatalf("the Key_Shared subscription %s got %v twice", k.reader.Name, r)
 	}
-	for _, earlier := range k.partition.records[:r.number] {
-		if r.key != "" && earlier.key == r.key && k.isDue(earlier) && !c.has(earlier) {
-			k.t.Fatalf("in the Key_Shared subscription %s, %v overtakes %v", k.reader.name, r, earlier)
+	for _, earlier := range k.partition.Records[:r.Number] {
+		if r.Key != "" && earlier.Key == r.Key && k.isDue(earlier) && !c.has(earlier) {
+			k.t.Fatalf("in the Key_Shared subscription %s, %v overtakes %v", k.reader.Name, r, earlier)
 		}
 	}
 }
 
-func (k *keyRun) isDue(r *record) bool {
-	return !k.place.finished[r] && k.reader.isOwed(k.partition, r)
+func (k *keyRun) isDue(r *Record) bool {
+	return !k.place.Finished[r] && k.reader.IsOwed(k.partition, r)
 }
 
 // processAll ends with one consumer, since a chunk whose message is incomplete holds its key until its consumer leaves.
@@ -148,12 +148,12 @@ func (k *keyRun) processAll() {
 		k.leave(0)
 		k.receive()
 	}
-	for _, r := range k.partition.records {
-		if r.is(open) {
+	for _, r := range k.partition.Records {
+		if r.Is(Open) {
 			return
 		}
 		if k.isDue(r) {
-			k.t.Fatalf("the Key_Shared subscription %s misses %v of %s", k.reader.name, r, k.partition.name.Local)
+			k.t.Fatalf("the Key_Shared subscription %s misses %v of %s", k.reader.Name, r, k.partition.Name.Local)
 		}
 	}
 }

@@ -13,17 +13,17 @@ import (
 
 // readNearby replaces the records of an answer with those that a broker in another rack would serve for the same request. It
 // leaves the answer alone where that broker would send the consumer back to the owner.
-func (w *world) readNearby(p *partition, asked kmsg.FetchRequestTopicPartition, answer *kmsg.FetchResponseTopicPartition) {
+func (w *world) readNearby(p *Partition, asked kmsg.FetchRequestTopicPartition, answer *kmsg.FetchResponseTopicPartition) {
 	ctx, cancel := context.WithCancel(w.ctx())
 	defer cancel()
-	owner := w.kafka.OpenRelayed(ctx, auth.Identity{}, relay.Consumer{Topic: p.topic.name.Local, Partition: p.index})
+	owner := w.kafka.OpenRelayed(ctx, auth.Identity{}, relay.Consumer{Topic: p.Topic.Name.Local, Partition: p.Index})
 	request := relay.Request{Offset: asked.FetchOffset, MaxBytes: asked.PartitionMaxBytes, Committed: true}
 	a := owner.Read(request)
 	storage := relay.Storage{Bookies: w.broker.Bookies, Archive: w.broker.Stores.Reader()}
-	batches, err := storage.Batches(ctx, &a, w.broker.Catalog.Schemas.Bridge.NewMarker(p.name))
+	batches, err := storage.Batches(ctx, &a, w.broker.Catalog.Schemas.Bridge.NewMarker(p.Name))
 	defer relay.Release(batches)
 	if errors.Is(err, relay.ErrDiffers) {
-		w.t.Fatalf("from offset %d of %s on, the entries of %+v give other batches", asked.FetchOffset, p.name.Local, a)
+		w.t.Fatalf("from offset %d of %s on, the entries of %+v give other batches", asked.FetchOffset, p.Name.Local, a)
 	}
 	if a.NeedsBytes || err != nil {
 		request.WithBytes = true

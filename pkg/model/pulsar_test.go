@@ -44,36 +44,36 @@ func (p pulsarProducer) send(meta *pulsarpb.MessageMetadata, body []byte) {
 	p.Expect(pulsarpb.BaseCommand_SEND_RECEIPT)
 }
 
-func keyOf(r *record) *string {
-	if r.key == "" {
+func keyOf(r *Record) *string {
+	if r.Key == "" {
 		return nil
 	}
-	return &r.key
+	return &r.Key
 }
 
 // produceByPulsar sends a message, a batch, or a message in chunks. id is nil outside a transaction.
-func (w *world) produceByPulsar(p *partition, id *txn.ID, in *transaction) {
+func (w *world) produceByPulsar(p *Partition, id *txn.ID, in *Transaction) {
 	producer := pulsarProducer{w.dialPulsar(), w, id}
 	defer hangUp(producer.Conn)
-	producer.Producer(p.name.String(), 1, "")
+	producer.Producer(p.Name.String(), 1, "")
 	switch n := w.random.IntN(5); {
-	case n == 0 && in == nil && !p.name.IsSegment(): // A cumulative acknowledgement between the chunks would take the first.
+	case n == 0 && in == nil && !p.Name.IsSegment(): // A cumulative acknowledgement between the chunks would take the first.
 		w.sendChunks(producer, p)
 	case n <= 2:
 		w.sendBatch(producer, p, in)
 	default:
 		r := w.newRecord(p, in, 1)
-		w.note("produce %v to %s by Pulsar's protocol", r, p.name.Local)
+		w.note("produce %v to %s by Pulsar's protocol", r, p.Name.Local)
 		version, sent := w.pulsarVersion(r), w.producerTime()
 		producer.send(&pulsarpb.MessageMetadata{
 			PartitionKey: keyOf(r), PublishTime: new(uint64(sent)), EventTime: w.stamp(r, sent), SchemaVersion: version,
 		}, pulsarValue(version, r))
-		w.store(p, r)
+		w.Store(p, r)
 	}
 }
 
-func (w *world) sendBatch(producer pulsarProducer, p *partition, in *transaction) {
-	var records []*record
+func (w *world) sendBatch(producer pulsarProducer, p *Partition, in *Transaction) {
+	var records []*Record
 	var body []byte
 	sent := w.producerTime()
 	for range 1 + w.random.IntN(3) {
@@ -86,36 +86,36 @@ func (w *world) sendBatch(producer pulsarProducer, p *partition, in *transaction
 		w.must(err)
 		body = append(append(binary.BigEndian.AppendUint32(body, uint32(len(single))), single...), value...)
 	}
-	w.note("produce %v to %s in a batch of Pulsar's", records, p.name.Local)
+	w.note("produce %v to %s in a batch of Pulsar's", records, p.Name.Local)
 	producer.send(&pulsarpb.MessageMetadata{
 		NumMessagesInBatch: new(int32(len(records))), PublishTime: new(uint64(sent)), SchemaVersion: w.pulsarVersion(records[0]),
 	}, body)
 	for _, r := range records {
-		w.store(p, r)
+		w.Store(p, r)
 	}
 }
 
 // sendChunks lets another producer come between the chunks. The message counts where its last chunk is.
-func (w *world) sendChunks(producer pulsarProducer, p *partition) {
+func (w *world) sendChunks(producer pulsarProducer, p *Partition) {
 	const chunks = 3
 	r, sent := w.newRecord(p, nil, chunks), w.producerTime()
 	eventTime, sequence := w.stamp(r, sent), producer.Id()
-	w.note("produce %v to %s in chunks", r, p.name.Local)
+	w.note("produce %v to %s in chunks", r, p.Name.Local)
 	value := pulsarValue(w.pulsarVersion(r), r)
 	for i := range chunks {
 		producer.send(&pulsarpb.MessageMetadata{
 			PartitionKey: keyOf(r), PublishTime: new(uint64(sent)), EventTime: eventTime, SchemaVersion: w.pulsarVersion(r),
-			Uuid: &r.value, SequenceId: sequence,
+			Uuid: &r.Value, SequenceId: sequence,
 			ChunkId: new(int32(i)), NumChunksFromMsg: new(int32(chunks)), TotalChunkMsgSize: new(int32(len(value))),
 		}, value[i*len(value)/chunks:(i+1)*len(value)/chunks])
 		if i < chunks-1 && w.oneIn(2) {
 			other := pulsarProducer{w.dialPulsar(), w, nil}
-			other.Producer(p.name.String(), 1, "")
+			other.Producer(p.Name.String(), 1, "")
 			w.sendBatch(other, p, nil)
 			hangUp(other.Conn)
 		}
 	}
-	w.store(p, r)
+	w.Store(p, r)
 }
 
 func (w *world) dialCoordinator() *brokertest.Peer {
@@ -124,8 +124,8 @@ func (w *world) dialCoordinator() *brokertest.Peer {
 	return c
 }
 
-func (w *world) beginByPulsar(partitions []*partition, in *transaction) {
-	w.note("begin %s by Pulsar's protocol", in.name)
+func (w *world) beginByPulsar(partitions []*Partition, in *Transaction) {
+	w.note("begin %s by Pulsar's protocol", in.Name)
 	c := w.dialCoordinator()
 	defer hangUp(c.Conn)
 	c.Send(&pulsarpb.BaseCommand{
@@ -138,13 +138,13 @@ func (w *world) beginByPulsar(partitions []*partition, in *transaction) {
 	for _, p := range partitions {
 		c.Send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN.Enum(),
 			AddPartitionToTxn: &pulsarpb.CommandAddPartitionToTxn{
-				RequestId: c.Id(), TxnidMostBits: &id.Most, TxnidLeastBits: &id.Least, Partitions: []string{p.name.String()},
+				RequestId: c.Id(), TxnidMostBits: &id.Most, TxnidLeastBits: &id.Least, Partitions: []string{p.Name.String()},
 			}})
 		added := c.Expect(pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN_RESPONSE).AddPartitionToTxnResponse
 		w.wantNoError(added.Error, added)
 		w.produceByPulsar(p, &id, in)
 	}
-	in.end = func(commit bool) {
+	in.End = func(commit bool) {
 		c, action := w.dialCoordinator(), pulsarpb.TxnAction_ABORT
 		defer hangUp(c.Conn)
 		if commit {
@@ -168,10 +168,10 @@ func (w *world) wantNoError(code *pulsarpb.ServerError, answer any) {
 // pulsarEntry is what a consumer acknowledges at once: a message, all its chunks, or a batch.
 type pulsarEntry struct {
 	ids      []*pulsarpb.MessageIdData
-	messages []delivered
+	messages []Delivered
 }
 
-func messagesOf(entries []pulsarEntry) (messages []delivered) {
+func messagesOf(entries []pulsarEntry) (messages []Delivered) {
 	for _, e := range entries {
 		messages = append(messages, e.messages...)
 	}
@@ -179,26 +179,26 @@ func messagesOf(entries []pulsarEntry) (messages []delivered) {
 }
 
 // readByPulsar reads all partitions to their ends, and acknowledges some of the entries.
-func (w *world) readByPulsar(t *topic, r *reader) {
-	for _, p := range t.partitions {
-		at, c := r.places[p.index], w.dialPulsar()
-		c.Subscribe(brokertest.Subscribing{Topic: p.name.String(), Name: r.name, Id: 1, Schema: w.consumerSchema()})
-		if !at.holds {
-			at.beginHolding(p, nil)
-			w.applyRules()
+func (w *world) readByPulsar(t *Topic, r *Reader) {
+	for _, p := range t.Partitions {
+		at, c := r.Places[p.Index], w.dialPulsar()
+		c.Subscribe(brokertest.Subscribing{Topic: p.Name.String(), Name: r.Name, Id: 1, Schema: w.consumerSchema()})
+		if !at.Holds {
+			at.BeginHolding(p, nil)
+			w.ApplyRules()
 		}
 		entries := w.receiveAll(c)
-		got, finished := w.check(r, p, messagesOf(entries)), 0
+		got, finished := w.Check(r, p, messagesOf(entries)), 0
 		for _, e := range entries[:w.random.IntN(len(entries)+1)] {
 			c.Ack(1, pulsarpb.CommandAck_Individual, e.ids...)
 			finished += len(e.messages)
 		}
-		w.note("the subscription %s reads %v from %s, and acknowledges %d", r.name, got, p.name.Local, finished)
+		w.note("the subscription %s reads %v from %s, and acknowledges %d", r.Name, got, p.Name.Local, finished)
 		if finished > 0 {
-			at.next = got[finished-1].number + 1
+			at.Next = got[finished-1].Number + 1
 		}
-		at.beginHolding(p, got)
-		w.applyRules()
+		at.BeginHolding(p, got)
+		w.ApplyRules()
 		hangUp(c.Conn)
 	}
 }
@@ -223,26 +223,26 @@ func (w *world) receiveAll(c *brokertest.Peer) (entries []pulsarEntry) {
 			continue
 		}
 		if meta.ChunkID == 0 {
-			incomplete[string(meta.UUID)] = &pulsarEntry{messages: []delivered{{key: string(meta.PartitionKey), offset: -1}}}
+			incomplete[string(meta.UUID)] = &pulsarEntry{messages: []Delivered{{Key: string(meta.PartitionKey), Offset: -1}}}
 		}
 		if e := incomplete[string(meta.UUID)]; e != nil {
 			e.ids = append(e.ids, cmd.Message.MessageId)
-			e.messages[0].value += string(section.Body)
+			e.messages[0].Value += string(section.Body)
 			if len(e.ids) == int(meta.Chunks) {
-				e.messages[0].value = w.fromPulsarValue(meta.SchemaVersion, []byte(e.messages[0].value), nil)
+				e.messages[0].Value = w.fromPulsarValue(meta.SchemaVersion, []byte(e.messages[0].Value), nil)
 				entries = append(entries, *e)
 			}
 		}
 	}
 }
 
-func (w *world) unpack(meta *entryformat.Metadata, section *entryformat.Section) (messages []delivered) {
+func (w *world) unpack(meta *entryformat.Metadata, section *entryformat.Section) (messages []Delivered) {
 	body, err := entryformat.Decompress(meta.Compression, section.Body, meta.UncompressedSize)
 	w.must(err)
 	if !meta.Batch {
 		var whole pulsarpb.MessageMetadata
 		w.must(proto.Unmarshal(section.Metadata, &whole))
-		return []delivered{{string(meta.PartitionKey), w.fromPulsarValue(meta.SchemaVersion, body, whole.Properties), -1}}
+		return []Delivered{{string(meta.PartitionKey), w.fromPulsarValue(meta.SchemaVersion, body, whole.Properties), -1}}
 	}
 	for range meta.NumMessages {
 		var single pulsarpb.SingleMessageMetadata
@@ -250,7 +250,7 @@ func (w *world) unpack(meta *entryformat.Metadata, section *entryformat.Section)
 		w.must(proto.Unmarshal(body[4:start], &single))
 		end := start + int(single.GetPayloadSize())
 		value := w.fromPulsarValue(meta.SchemaVersion, body[start:end], single.Properties)
-		messages, body = append(messages, delivered{single.GetPartitionKey(), value, -1}), body[end:]
+		messages, body = append(messages, Delivered{single.GetPartitionKey(), value, -1}), body[end:]
 	}
 	return messages
 }

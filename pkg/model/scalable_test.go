@@ -25,14 +25,14 @@ func TestRandomWithScalableTopic(t *testing.T) {
 		}
 		w.finish()
 		w.subscribeToScalable()
-		for _, r := range w.scalable.readers {
+		for _, r := range w.Scalable.Readers {
 			w.catchUp(r)
 		}
 	})
 }
 
 func (w *world) stepWithScalable() {
-	t := w.scalable
+	t := w.Scalable
 	switch n := w.random.IntN(100); {
 	case n < 28:
 		w.produceByPulsar(pick(w, w.activeSegments()...), nil, nil)
@@ -49,7 +49,7 @@ func (w *world) stepWithScalable() {
 	case n < 70:
 		w.takeBreak()
 	case n < 75:
-		p := t.partitions[pick(w, w.graph().Segments...).ID]
+		p := t.Partitions[pick(w, w.graph().Segments...).ID]
 		pick(w, w.unload, w.unload, w.trim)(p)
 	case n < 79:
 		w.restart(!w.oneIn(3), w.kafka != nil)
@@ -64,44 +64,44 @@ func (w *world) stepWithScalable() {
 
 // createScalable lets idle subscriptions expire, which must not happen in a scalable topic.
 func (w *world) createScalable() {
-	t, segments := &topic{name: brokertest.Parse(w.t, "scalable")}, 1+w.random.IntN(2)
+	t, segments := &Topic{Name: brokertest.Parse(w.t, "scalable")}, 1+w.random.IntN(2)
 	w.note("create a scalable topic with %d segments", segments)
-	w.must(w.broker.Scalable.CreateAsAdmin(w.ctx(), t.name, segments, nil))
-	w.must(w.broker.Catalog.Policies.EditTopicPolicies(w.ctx(), t.name, func(p *policy.Policies) {
+	w.must(w.broker.Scalable.CreateAsAdmin(w.ctx(), t.Name, segments, nil))
+	w.must(w.broker.Catalog.Policies.EditTopicPolicies(w.ctx(), t.Name, func(p *policy.Policies) {
 		p.SubscriptionExpiration = new(int32(60))
 	}))
-	w.scalable = t
+	w.Scalable = t
 	w.registerSchemas(t)
 	w.addSegments()
 }
 
 func (w *world) graph() *layout.Record {
-	graph, err := w.broker.Scalable.Record(w.ctx(), w.scalable.name)
+	graph, err := w.broker.Scalable.Record(w.ctx(), w.Scalable.Name)
 	w.must(err)
 	return graph
 }
 
-func (w *world) activeSegments() (active []*partition) {
+func (w *world) activeSegments() (active []*Partition) {
 	for _, s := range w.graph().Active() {
-		active = append(active, w.scalable.partitions[s.ID])
+		active = append(active, w.Scalable.Partitions[s.ID])
 	}
 	return active
 }
 
 // addSegments gives the model those that are new. The client routes keys, so any fixed hash will do.
 func (w *world) addSegments() {
-	t, graph := w.scalable, w.graph()
-	for id := int64(len(t.partitions)); id < graph.NextID; id++ {
+	t, graph := w.Scalable, w.graph()
+	for id := int64(len(t.Partitions)); id < graph.NextID; id++ {
 		s := graph.Segment(id)
-		p := &partition{topic: t, index: int32(id), name: graph.NameOf(t.name, *s), keys: []string{""}}
+		p := &Partition{Topic: t, Index: int32(id), Name: graph.NameOf(t.Name, *s), Keys: []string{""}}
 		for key := range scalableKeys {
 			if hash := key * layout.Hashes / scalableKeys; s.Start <= hash && hash <= s.End {
-				p.keys = append(p.keys, fmt.Sprint("k", key))
+				p.Keys = append(p.Keys, fmt.Sprint("k", key))
 			}
 		}
-		t.partitions = append(t.partitions, p)
-		for _, r := range t.readers {
-			r.places = append(r.places, &place{holds: true, held: map[*record]bool{}})
+		t.Partitions = append(t.Partitions, p)
+		for _, r := range t.Readers {
+			r.Places = append(r.Places, &Place{Holds: true, Held: map[*Record]bool{}})
 		}
 	}
 }
@@ -118,24 +118,24 @@ func (w *world) splitOrMerge() {
 	w.must(err)
 	w.note("%v the segments %v", change.Kind, change.Parents)
 	plan := func(*layout.Record) (*layout.Change, error) { return change, nil }
-	w.must(w.broker.Scalable.Change(w.ctx(), w.scalable.name, plan))
+	w.must(w.broker.Scalable.Change(w.ctx(), w.Scalable.Name, plan))
 	w.addSegments()
 }
 
 func (w *world) subscribeToScalable() {
-	t := w.scalable
-	r := t.addReader(subscription)
-	r.stream, r.reached = !w.oneIn(3), map[string]int32{}
-	w.note("create the subscription %s; for a stream consumer: %t", r.name, r.stream)
-	w.must(w.broker.Scalable.CreateSubscription(w.ctx(), t.name, r.name, !r.stream))
-	for _, p := range t.partitions {
-		r.places[p.index].beginHolding(p, nil)
+	t := w.Scalable
+	r := t.AddReader(Subscription)
+	r.Stream, r.Reached = !w.oneIn(3), map[string]int32{}
+	w.note("create the subscription %s; for a stream consumer: %t", r.Name, r.Stream)
+	w.must(w.broker.Scalable.CreateSubscription(w.ctx(), t.Name, r.Name, !r.Stream))
+	for _, p := range t.Partitions {
+		r.Places[p.Index].BeginHolding(p, nil)
 	}
-	w.applyRules()
+	w.ApplyRules()
 }
 
 func (w *world) readScalable() {
-	switch readers := w.scalable.readers; {
+	switch readers := w.Scalable.Readers; {
 	case len(readers) == 0 || len(readers) < maxReaders && w.oneIn(8):
 		w.subscribeToScalable()
 	case w.oneIn(2):
@@ -147,10 +147,10 @@ func (w *world) readScalable() {
 }
 
 // catchUp reads until it is given no other segments. Only an open transaction may keep anything from it then.
-func (w *world) catchUp(r *reader) {
-	var read []*partition
+func (w *world) catchUp(r *Reader) {
+	var read []*Partition
 	for {
-		unread := slices.DeleteFunc(w.segmentsOf(r), func(p *partition) bool { return slices.Contains(read, p) })
+		unread := slices.DeleteFunc(w.segmentsOf(r), func(p *Partition) bool { return slices.Contains(read, p) })
 		if len(unread) == 0 {
 			break
 		}
@@ -158,20 +158,20 @@ func (w *world) catchUp(r *reader) {
 		w.readSegment(r, p, true)
 		read = append(read, p)
 	}
-	if r.stream && len(w.transactions) > 0 {
+	if r.Stream && len(w.transactions) > 0 {
 		return
 	}
-	for _, p := range w.scalable.partitions {
-		w.check(r, p, nil)
+	for _, p := range w.Scalable.Partitions {
+		w.Check(r, p, nil)
 	}
 }
 
 // segmentsOf returns all segments for a queue consumer, and those that the broker assigns for a stream consumer.
-func (w *world) segmentsOf(r *reader) (segments []*partition) {
-	t := w.scalable
-	if !r.stream {
+func (w *world) segmentsOf(r *Reader) (segments []*Partition) {
+	t := w.Scalable
+	if !r.Stream {
 		for _, s := range w.graph().Segments {
-			segments = append(segments, t.partitions[s.ID])
+			segments = append(segments, t.Partitions[s.ID])
 		}
 		return segments
 	}
@@ -180,7 +180,7 @@ func (w *world) segmentsOf(r *reader) (segments []*partition) {
 	c.Send(&pulsarpb.BaseCommand{
 		Type: pulsarpb.BaseCommand_SCALABLE_TOPIC_SUBSCRIBE.Enum(),
 		ScalableTopicSubscribe: &pulsarpb.CommandScalableTopicSubscribe{
-			RequestId: c.Id(), Topic: new(t.name.AsScalable()), Subscription: &r.name, ConsumerName: new("only"),
+			RequestId: c.Id(), Topic: new(t.Name.AsScalable()), Subscription: &r.Name, ConsumerName: new("only"),
 			ConsumerId: new(uint64(1)), ConsumerType: pulsarpb.CommandScalableTopicSubscribe_STREAM.Enum(),
 		},
 	})
@@ -193,28 +193,28 @@ func (w *world) segmentsOf(r *reader) (segments []*partition) {
 		}
 	}
 	for _, s := range assignment.Segments {
-		segments = append(segments, t.partitions[s.GetSegmentId()])
+		segments = append(segments, t.Partitions[s.GetSegmentId()])
 	}
 	return segments
 }
 
 // readSegment reads to the end, and acknowledges all entries or some. It asks for the latest message, as clients do by default.
-func (w *world) readSegment(r *reader, p *partition, all bool) {
-	if w.graph().Segment(int64(p.index)) == nil {
+func (w *world) readSegment(r *Reader, p *Partition, all bool) {
+	if w.graph().Segment(int64(p.Index)) == nil {
 		return // It has been pruned since it was assigned.
 	}
-	at, c := r.places[p.index], w.dialPulsar()
+	at, c := r.Places[p.Index], w.dialPulsar()
 	defer hangUp(c.Conn)
-	c.Subscribe(brokertest.Subscribing{Topic: p.name.String(), Name: r.name, Id: 1, Latest: true, Schema: w.consumerSchema()})
+	c.Subscribe(brokertest.Subscribing{Topic: p.Name.String(), Name: r.Name, Id: 1, Latest: true, Schema: w.consumerSchema()})
 	entries := w.receiveAll(c)
-	w.applyRules()
-	got := w.check(r, p, messagesOf(entries))
+	w.ApplyRules()
+	got := w.Check(r, p, messagesOf(entries))
 	if !all {
 		entries = entries[:w.random.IntN(len(entries)+1)]
 	}
 	finished, kind := len(messagesOf(entries)), pulsarpb.CommandAck_Individual
-	w.note("the subscription %s reads %v from %s, and acknowledges %d", r.name, got, p.name.Local, finished)
-	if r.stream {
+	w.note("the subscription %s reads %v from %s, and acknowledges %d", r.Name, got, p.Name.Local, finished)
+	if r.Stream {
 		kind = pulsarpb.CommandAck_Cumulative
 		w.checkOrderOfKeys(r, p, got)
 	}
@@ -225,17 +225,17 @@ func (w *world) readSegment(r *reader, p *partition, all bool) {
 		})
 	}
 	if finished > 0 {
-		at.next = max(at.next, got[finished-1].number+1)
+		at.Next = max(at.Next, got[finished-1].Number+1)
 		w.receiveAll(c) // A sealed segment says that it has ended.
 	}
 }
 
 // checkOrderOfKeys relies on children having higher ids than their parents.
-func (w *world) checkOrderOfKeys(r *reader, p *partition, got []*record) {
+func (w *world) checkOrderOfKeys(r *Reader, p *Partition, got []*Record) {
 	for _, record := range got {
-		if later := r.reached[record.key]; record.key != "" && later > p.index {
-			w.t.Fatalf("%s got %v from segment %d after that key from segment %d", r.name, record, p.index, later)
+		if later := r.Reached[record.Key]; record.Key != "" && later > p.Index {
+			w.t.Fatalf("%s got %v from segment %d after that key from segment %d", r.Name, record, p.Index, later)
 		}
-		r.reached[record.key] = p.index
+		r.Reached[record.Key] = p.Index
 	}
 }

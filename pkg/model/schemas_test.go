@@ -38,11 +38,11 @@ func isHeld(version int, text string) bool {
 	return version == versionWithHeld && len(text) == len("r00005") && strings.HasSuffix(text, "5")
 }
 
-func (w *world) registerSchemas(t *topic) {
+func (w *world) registerSchemas(t *Topic) {
 	if !w.typed {
 		return
 	}
-	bridge, subject := w.broker.Catalog.Schemas.Bridge, t.name.Local+"-value"
+	bridge, subject := w.broker.Catalog.Schemas.Bridge, t.Name.Local+"-value"
 	for version, text := range avroVersions {
 		c, err := bridge.Subjects.Prepare(w.ctx(), bridge.Subjects.Cached(), subjects.Request{
 			Subject: subject, Content: subjects.Content{Text: text},
@@ -73,27 +73,27 @@ func asAvro(version int, text string) []byte {
 }
 
 // kafkaValue changes the version from record to record, so that batches mix them.
-func (w *world) kafkaValue(r *record) []byte {
+func (w *world) kafkaValue(r *Record) []byte {
 	if !w.typed {
-		return []byte(r.value)
+		return []byte(r.Value)
 	}
-	version := int(r.value[len(r.value)-1]) % len(avroVersions)
-	return slices.Concat(w.marks[version], asAvro(version, r.value))
+	version := int(r.Value[len(r.Value)-1]) % len(avroVersions)
+	return slices.Concat(w.marks[version], asAvro(version, r.Value))
 }
 
 // pulsarVersion is that of all messages in one entry.
-func (w *world) pulsarVersion(first *record) []byte {
+func (w *world) pulsarVersion(first *Record) []byte {
 	if !w.typed {
 		return nil
 	}
-	return []byte{7: first.value[len(first.value)-1] % byte(len(avroVersions))}
+	return []byte{7: first.Value[len(first.Value)-1] % byte(len(avroVersions))}
 }
 
-func pulsarValue(version []byte, r *record) []byte {
+func pulsarValue(version []byte, r *Record) []byte {
 	if version == nil {
-		return []byte(r.value)
+		return []byte(r.Value)
 	}
-	return asAvro(int(version[7]), r.value)
+	return asAvro(int(version[7]), r.Value)
 }
 
 func fromAvro(version int, value []byte) string {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"geminga/pkg/broker/catalog"
@@ -15,8 +16,8 @@ import (
 const maxTopics, maxReaders = 3, 4
 
 func (w *world) step() {
-	t := pick(w, w.topics...)
-	p := pick(w, t.partitions...)
+	t := pick(w, w.Topics...)
+	p := pick(w, t.Partitions...)
 	switch n := w.random.IntN(110); {
 	case n < 2:
 		w.underLimits(t, p)
@@ -59,14 +60,14 @@ func (w *world) finish() {
 	if w.kafka == nil {
 		w.restart(false, true)
 	}
-	for _, t := range w.topics {
-		t.addReader(group)
-		t.addReader(shareGroup)
-		t.addReader(shareGroup).fails = true
-		t.addReader(subscription)
-		t.addReader(subscription).byKey = true
-		for _, r := range t.readers {
-			if r.byKey {
+	for _, t := range w.Topics {
+		t.AddReader(Group)
+		t.AddReader(ShareGroup)
+		t.AddReader(ShareGroup).Fails = true
+		t.AddReader(Subscription)
+		t.AddReader(Subscription).ByKey = true
+		for _, r := range t.Readers {
+			if r.ByKey {
 				w.readByKey(t, r, true)
 			} else {
 				w.readWith(t, r)
@@ -83,42 +84,50 @@ func (w *world) administer(err error) {
 	}
 }
 
-func (w *world) unload(p *partition) {
-	w.note("unload %s", p.name.Local)
-	w.administer(w.broker.Services().Topics.Unload(w.ctx(), p.name))
+func (w *world) unload(p *Partition) {
+	w.note("unload %s", p.Name.Local)
+	w.administer(w.broker.Services().Topics.Unload(w.ctx(), p.Name))
 }
 
-func (w *world) trim(p *partition) {
-	w.note("trim %s", p.name.Local)
-	w.administer(w.broker.Services().Topics.Trim(w.ctx(), p.name))
+func (w *world) trim(p *Partition) {
+	w.note("trim %s", p.Name.Local)
+	w.administer(w.broker.Services().Topics.Trim(w.ctx(), p.Name))
 }
 
 func (w *world) createTopic() {
-	if len(w.topics) == maxTopics {
+	if len(w.Topics) == maxTopics {
 		return
 	}
-	name, err := naming.ParseTopicName(fmt.Sprint("t", len(w.topics)))
+	name, err := naming.ParseTopicName(fmt.Sprint("t", len(w.Topics)))
 	w.must(err)
-	t := &topic{name: name, byKafka: w.kafka != nil && w.oneIn(2)}
-	for i := range 1 + w.random.IntN(2) {
-		t.partitions = append(t.partitions, &partition{
-			topic: t, index: int32(i), name: name.WithPartition(i), keys: []string{"a", "b", "c"}, byOffset: map[int64]*record{},
-		})
+	t := &Topic{Name: name, ByKafka: w.kafka != nil && w.oneIn(2)}
+	for range 1 + w.random.IntN(2) {
+		t.AddPartition()
 	}
-	w.topics = append(w.topics, t)
+	w.Topics = append(w.Topics, t)
 	w.registerSchemas(t)
-	if t.byKafka {
+	if t.ByKafka {
 		w.createByKafka(t)
 		if w.oneIn(2) {
 			w.moveFromKafka(t)
 		}
 		return
 	}
-	w.note("create %s with %d partitions by Pulsar's REST API", name.Local, len(t.partitions))
-	w.must(w.broker.Catalog.CreatePartitions(w.ctx(), name, len(t.partitions)))
+	w.note("create %s with %d partitions by Pulsar's REST API", name.Local, len(t.Partitions))
+	w.must(w.broker.Catalog.CreatePartitions(w.ctx(), name, len(t.Partitions)))
 }
 
-func (w *world) produce(p *partition, txn *transaction) {
+// newRecord returns one that has not been sent. One of more than a chunk's size is a repetition of its name.
+func (w *world) newRecord(p *Partition, txn *Transaction, chunks int) *Record {
+	w.serial++
+	r := &Record{Value: strings.Repeat(fmt.Sprintf("r%05d", w.serial), chunks), Offset: -1, Txn: txn, Chunked: chunks > 1}
+	if !w.oneIn(4) {
+		r.Key = pick(w, p.Keys...)
+	}
+	return r
+}
+
+func (w *world) produce(p *Partition, txn *Transaction) {
 	if w.kafka != nil && w.oneIn(2) {
 		w.produceByKafka(p, nil, txn)
 	} else {
@@ -127,17 +136,17 @@ func (w *world) produce(p *partition, txn *transaction) {
 }
 
 // newTransaction returns nil if enough are open.
-func (w *world) newTransaction() *transaction {
+func (w *world) newTransaction() *Transaction {
 	if len(w.transactions) == 2 {
 		return nil
 	}
 	w.serial++
-	txn := &transaction{name: fmt.Sprint("txn", w.serial)}
+	txn := &Transaction{Name: fmt.Sprint("txn", w.serial)}
 	w.transactions = append(w.transactions, txn)
 	return txn
 }
 
-func (w *world) beginTransaction(t *topic) {
+func (w *world) beginTransaction(t *Topic) {
 	txn := w.newTransaction()
 	if txn == nil {
 		return
@@ -145,7 +154,7 @@ func (w *world) beginTransaction(t *topic) {
 	if w.kafka != nil && w.oneIn(2) {
 		w.beginByKafka(t, txn)
 	} else {
-		w.beginByPulsar(t.partitions, txn)
+		w.beginByPulsar(t.Partitions, txn)
 	}
 }
 
@@ -154,19 +163,19 @@ func (w *world) endTransaction() {
 		return
 	}
 	txn, commit := pick(w, w.transactions...), !w.oneIn(3)
-	w.transactions = slices.DeleteFunc(w.transactions, func(other *transaction) bool { return other == txn })
-	w.note("end %s; by a commit: %t", txn.name, commit)
-	txn.end(commit)
-	txn.outcome = aborted
+	w.transactions = slices.DeleteFunc(w.transactions, func(other *Transaction) bool { return other == txn })
+	w.note("end %s; by a commit: %t", txn.Name, commit)
+	txn.End(commit)
+	txn.Outcome = Aborted
 	if commit {
-		txn.outcome = committed
+		txn.Outcome = Committed
 	}
 	w.pause(time.Second) // Kafka's coordinator answers before the markers are written
 }
 
 // takeBreak lets time pass without any client. Open transactions time out.
 func (w *world) takeBreak() {
-	d := pick(w, 30*time.Minute, 2*time.Hour, 2*time.Hour, 6*time.Hour, 6*time.Hour, 6*time.Hour, day, day, 3*day)
+	d := pick(w, 30*time.Minute, 2*time.Hour, 2*time.Hour, 6*time.Hour, 6*time.Hour, 6*time.Hour, Day, Day, 3*Day)
 	w.note("pause for %v", d)
 	w.abortAll()
 	w.pause(d)
@@ -174,35 +183,35 @@ func (w *world) takeBreak() {
 
 func (w *world) abortAll() {
 	for _, txn := range w.transactions {
-		txn.outcome = aborted
+		txn.Outcome = Aborted
 	}
 	w.transactions = nil
 }
 
-func (w *world) read(t *topic) {
-	if len(t.readers) == 0 || len(t.readers) < maxReaders && w.oneIn(3) {
-		kind := pick(w, subscription, subscription, group, group, shareGroup, assigned, ownOffsets, table)
-		if kind == table && slices.ContainsFunc(t.readers, func(r *reader) bool { return r.kind == table }) {
-			kind = assigned
+func (w *world) read(t *Topic) {
+	if len(t.Readers) == 0 || len(t.Readers) < maxReaders && w.oneIn(3) {
+		kind := pick(w, Subscription, Subscription, Group, Group, ShareGroup, Assigned, OwnOffsets, Table)
+		if kind == Table && slices.ContainsFunc(t.Readers, func(r *Reader) bool { return r.Kind == Table }) {
+			kind = Assigned
 		}
-		r := t.addReader(kind)
-		r.fails = r.kind == shareGroup && w.oneIn(2)
-		r.byKey = r.kind == subscription && w.oneIn(2)
+		r := t.AddReader(kind)
+		r.Fails = r.Kind == ShareGroup && w.oneIn(2)
+		r.ByKey = r.Kind == Subscription && w.oneIn(2)
 	}
-	w.readWith(t, pick(w, t.readers...))
+	w.readWith(t, pick(w, t.Readers...))
 }
 
-func (w *world) readWith(t *topic, r *reader) {
+func (w *world) readWith(t *Topic, r *Reader) {
 	switch {
-	case r.byKey:
+	case r.ByKey:
 		w.readByKey(t, r, w.oneIn(3))
-	case r.kind == subscription:
+	case r.Kind == Subscription:
 		w.readByPulsar(t, r)
-	case w.kafka != nil && r.fails:
+	case w.kafka != nil && r.Fails:
 		w.readByFailingWorkers(t, r)
-	case w.kafka != nil && r.kind == shareGroup:
+	case w.kafka != nil && r.Kind == ShareGroup:
 		w.readByShareGroup(t, r)
-	case w.kafka != nil && r.kind == table:
+	case w.kafka != nil && r.Kind == Table:
 		w.readByTable(t, r)
 	case w.kafka != nil:
 		w.readByKafka(t, r)
@@ -210,12 +219,12 @@ func (w *world) readWith(t *topic, r *reader) {
 }
 
 // compact is an administrator's, as for a table view. Only with cleanup.policy=compact may it take anything from Kafka's readers.
-func (w *world) compact(p *partition) {
-	w.note("compact %s", p.name.Local)
-	w.administer(w.broker.Services().Topics.Compact(w.ctx(), p.name))
-	p.compactedBefore = len(p.records)
-	if p.topic.compacts {
-		p.compact(func(*record) bool { return true })
+func (w *world) compact(p *Partition) {
+	w.note("compact %s", p.Name.Local)
+	w.administer(w.broker.Services().Topics.Compact(w.ctx(), p.Name))
+	p.CompactedBefore = len(p.Records)
+	if p.Topic.Compacts {
+		p.Compact(func(*Record) bool { return true })
 	}
 	w.pause(time.Second)
 }
@@ -224,39 +233,39 @@ func retentionPolicy(d time.Duration) *policy.Retention {
 	switch d {
 	case 0:
 		return nil
-	case forEver:
+	case ForEver:
 		return &policy.Retention{Minutes: -1, MB: -1}
 	}
 	return &policy.Retention{Minutes: int32(d.Minutes()), MB: -1}
 }
 
-func (w *world) changePolicy(t *topic) {
+func (w *world) changePolicy(t *Topic) {
 	policies := w.broker.Catalog.Policies
 	switch w.random.IntN(4) {
 	case 0:
-		w.namespaceRetention = pick(w, 0, day, forEver, forEver)
-		w.note("set the retention of the namespace to %v", w.namespaceRetention)
+		w.NamespaceRetention = pick(w, 0, Day, ForEver, ForEver)
+		w.note("set the retention of the namespace to %v", w.NamespaceRetention)
 		w.must(policies.EditNamespacePolicies(w.ctx(), namespace, func(p *policy.Policies) {
-			p.Retention = retentionPolicy(w.namespaceRetention)
+			p.Retention = retentionPolicy(w.NamespaceRetention)
 		}))
 	case 1:
-		if t.byKafka {
+		if t.ByKafka {
 			return
 		}
-		t.retention = pick(w, 0, day, forEver)
-		w.note("set the retention of %s to %v", t.name.Local, t.retention)
-		w.must(policies.EditTopicPolicies(w.ctx(), t.name, func(p *policy.Policies) { p.Retention = retentionPolicy(t.retention) }))
+		t.Retention = pick(w, 0, Day, ForEver)
+		w.note("set the retention of %s to %v", t.Name.Local, t.Retention)
+		w.must(policies.EditTopicPolicies(w.ctx(), t.Name, func(p *policy.Policies) { p.Retention = retentionPolicy(t.Retention) }))
 	case 2:
-		t.ttl = pick(w, 0, 3*time.Hour, 20*time.Hour)
-		w.note("set the TTL of %s to %v", t.name.Local, t.ttl)
-		w.must(policies.EditTopicPolicies(w.ctx(), t.name, func(p *policy.Policies) {
-			p.MessageTTL, p.BacklogQuotas = new(int32(t.ttl.Seconds())), nil
+		t.TTL = pick(w, 0, 3*time.Hour, 20*time.Hour)
+		w.note("set the TTL of %s to %v", t.Name.Local, t.TTL)
+		w.must(policies.EditTopicPolicies(w.ctx(), t.Name, func(p *policy.Policies) {
+			p.MessageTTL, p.BacklogQuotas = new(int32(t.TTL.Seconds())), nil
 		}))
 	default:
-		t.ttl = 3 * time.Hour
-		w.note("let a quota evict the backlogs of %s after %v", t.name.Local, t.ttl)
-		quota := &policy.BacklogQuota{Seconds: int32(t.ttl.Seconds()), Action: policy.EvictBacklog}
-		w.must(policies.EditTopicPolicies(w.ctx(), t.name, func(p *policy.Policies) {
+		t.TTL = 3 * time.Hour
+		w.note("let a quota evict the backlogs of %s after %v", t.Name.Local, t.TTL)
+		quota := &policy.BacklogQuota{Seconds: int32(t.TTL.Seconds()), Action: policy.EvictBacklog}
+		w.must(policies.EditTopicPolicies(w.ctx(), t.Name, func(p *policy.Policies) {
 			p.MessageTTL, p.BacklogQuotas = nil, map[string]*policy.BacklogQuota{policy.QuotaOfAge: quota}
 		}))
 	}
@@ -264,7 +273,7 @@ func (w *world) changePolicy(t *topic) {
 }
 
 // underLimits produces and reads while the tenant's rates hold both back. That may delay records, and must change nothing else.
-func (w *world) underLimits(t *topic, p *partition) {
+func (w *world) underLimits(t *Topic, p *Partition) {
 	rate := int64(pick(w, 50, 200))
 	w.note("limit the tenant to %d messages a second", rate)
 	limit := func(to *int64) {
@@ -272,7 +281,7 @@ func (w *world) underLimits(t *topic, p *partition) {
 		w.must(w.broker.Catalog.Limits.Records.ChangeTenant(w.ctx(), namespace.Tenant, changes))
 	}
 	limit(&rate)
-	w.limitedUntil = time.Now().Add(early / 2)
+	w.limitedUntil = time.Now().Add(Early / 2)
 	for range 3 {
 		w.produce(p, nil)
 	}
@@ -281,16 +290,16 @@ func (w *world) underLimits(t *topic, p *partition) {
 	w.limitedUntil = time.Time{}
 }
 
-func (w *world) deleteSome(p *partition) {
-	if len(p.records) == 0 {
+func (w *world) deleteSome(p *Partition) {
+	if len(p.Records) == 0 {
 		return
 	}
-	if r := pick(w, p.records...); w.kafka != nil && r.offset >= 0 && !p.topic.compacts {
+	if r := pick(w, p.Records...); w.kafka != nil && r.Offset >= 0 && !p.Topic.Compacts {
 		w.deleteRecords(p, r)
-		p.remove(r.number, false)
+		p.Remove(r.Number, false)
 		return
 	}
-	w.note("truncate %s", p.name.Local)
-	w.administer(w.broker.Services().Topics.Truncate(w.ctx(), p.name))
-	p.remove(len(p.records), true)
+	w.note("truncate %s", p.Name.Local)
+	w.administer(w.broker.Services().Topics.Truncate(w.ctx(), p.Name))
+	p.Remove(len(p.Records), true)
 }

@@ -50,7 +50,7 @@ func (w *world) runJob(r backup.Request) backup.Result {
 
 func (w *world) takeBackup() (id string) {
 	w.note("take a backup")
-	defer w.applyRules()
+	defer w.ApplyRules()
 	return w.runJob(backup.Request{Kind: backup.Take}).Backup.ID
 }
 
@@ -58,7 +58,7 @@ func (w *world) takeBackup() (id string) {
 func (w *world) loseAllDisks() {
 	var id string
 	if w.kafka != nil && w.oneIn(2) {
-		id = w.getAheadOfBackup(pick(w, w.topics...))
+		id = w.getAheadOfBackup(pick(w, w.Topics...))
 	} else {
 		id = w.takeBackup()
 	}
@@ -77,27 +77,27 @@ func (w *world) loseAllDisks() {
 
 // getAheadOfBackup returns a backup that lacks some records, which a reader that stores its own offsets may have got. Nobody is
 // owed those afterwards, and their offsets stay taken.
-func (w *world) getAheadOfBackup(t *topic) (id string) {
+func (w *world) getAheadOfBackup(t *Topic) (id string) {
 	c := w.dialKafka()
-	for _, p := range t.partitions {
+	for _, p := range t.Partitions {
 		w.openPartition(c, p) // older messages get their offsets before the backup
 	}
 	hangUp(c.Conn)
 	id = w.takeBackup()
 	var saved []int
-	for _, p := range t.partitions {
-		saved = append(saved, len(p.records))
+	for _, p := range t.Partitions {
+		saved = append(saved, len(p.Records))
 		w.produceByKafka(p, nil, nil)
 	}
-	for _, r := range t.readers {
-		if r.kind == ownOffsets {
+	for _, r := range t.Readers {
+		if r.Kind == OwnOffsets {
 			w.readByKafka(t, r)
 		}
 	}
-	for i, p := range t.partitions {
-		p.records = p.records[:saved[i]]
-		for _, r := range t.readers {
-			r.places[i].next = min(r.places[i].next, saved[i])
+	for i, p := range t.Partitions {
+		p.Records = p.Records[:saved[i]]
+		for _, r := range t.Readers {
+			r.Places[i].Next = min(r.Places[i].Next, saved[i])
 		}
 	}
 	return id
@@ -125,12 +125,12 @@ func (w *world) produceWithoutStore() {
 	w.note("let the store refuse everything")
 	w.objects.Always(storetest.Refuses)
 	w.restart(w.oneIn(2), w.kafka != nil)
-	for _, t := range w.topics {
-		for _, p := range t.partitions {
+	for _, t := range w.Topics {
+		for _, p := range t.Partitions {
 			w.produce(p, nil)
 		}
 	}
-	if w.scalable != nil {
+	if w.Scalable != nil {
 		w.splitOrMerge()
 		w.produceByPulsar(pick(w, w.activeSegments()...), nil, nil)
 	}

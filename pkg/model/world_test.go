@@ -29,8 +29,7 @@ import (
 )
 
 const (
-	day              = 24 * time.Hour
-	offsetsRetention = 4 * day
+	offsetsRetention = 4 * Day
 	fetchHold        = time.Hour
 	stepsPerSeed     = 150
 )
@@ -59,6 +58,7 @@ func inEachWorld(t *testing.T, usualSeeds int, run func(*world)) {
 
 // world is bookies in memory, the one broker that runs on them now, and the model.
 type world struct {
+	Model
 	t       *testing.T
 	random  *rand.Rand
 	began   time.Time
@@ -77,17 +77,16 @@ type world struct {
 	typed bool
 	marks [len(avroVersions)][]byte // of avroVersions
 
-	brokerKeepsForEver bool
-	namespaceRetention time.Duration // 0: none
-	topics             []*topic
-	scalable           *topic         // not among topics, and nil in a world without one
-	transactions       []*transaction // those that are open
-	limitedUntil       time.Time      // a rate limit may delay a fetch until then
-	serial             int
+	tables       map[*Topic]*tableFiles // nil until the first run of one
+	transactions []*Transaction         // those that are open
+	limitedUntil time.Time              // a rate limit may delay a fetch until then
+	serial       int
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now(), typed: seed%2 == 1}
+	w.Model = Model{Test: t, OffsetsRetention: offsetsRetention, FetchHold: fetchHold}
+	w.tables = map[*Topic]*tableFiles{}
 	w.backlogCache = seed%3 == 1
 	t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // until what a crash has left waiting gives up
 	w.newBookies()
@@ -97,7 +96,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 			t.Log("the steps were:\n" + strings.Join(w.history, "\n"))
 		}
 	})
-	w.brokerKeepsForEver = w.oneIn(6)
+	w.BrokerKeepsForEver = w.oneIn(6)
 	w.start(!w.oneIn(3))
 	w.createTopic()
 	return w
@@ -137,7 +136,7 @@ func (w *world) start(listener bool) {
 	}
 	w.broker = brokertest.StartOn(w.t, w.bookies, brokertest.InBubble, func(o *brokertest.Options) {
 		o.Bookies, o.Store, o.Watch, o.LastEntry = w.client, w.client, w.client.Watch, w.client.LastEntry
-		o.Tiering, o.Backup.Retention, o.Backup.CollectInterval = w.tiering(), day, 2*time.Hour
+		o.Tiering, o.Backup.Retention, o.Backup.CollectInterval = w.tiering(), Day, 2*time.Hour
 		o.Tables = tables.Options{StoreURL: "s3://tables", Address: objectstore.Address{Bucket: "tables"}}
 		o.Standalone, o.Transactions.Enabled, o.Cache.CopyEntries = true, true, true
 		if w.backlogCache {
@@ -149,12 +148,12 @@ func (w *world) start(listener bool) {
 		o.Schemas.Registry.Enabled, o.Schemas.Registry.Namespace = w.typed, namespace
 		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime, o.Ledger.RetentionCheckInterval = 3, time.Nanosecond, check
 		o.Rules.DeleteInactive, o.Rules.InactiveCheck, o.Rules.SweepInterval = true, check, check
-		o.Compaction.Check, o.Compaction.KeepTombstones = check, day
+		o.Compaction.Check, o.Compaction.KeepTombstones = check, Day
 		o.Load.ReportEvery, o.Transactions.AdoptInterval = check, time.Minute
 		o.Topic.Backlog.TTLCheck, o.Topic.Backlog.QuotaCheck, o.Topic.Backlog.FetchHold = check, check, fetchHold
 		o.Scalable.Rules, o.Scalable.Interval = layout.DefaultRules(), check
 		o.Scalable.Rules.Enabled = false
-		if w.brokerKeepsForEver {
+		if w.BrokerKeepsForEver {
 			o.Ledger.RetentionTime, o.Ledger.RetentionBytes = -1, -1
 		}
 		if listener {
@@ -186,7 +185,7 @@ func (w *world) sleep(d time.Duration) {
 
 func (w *world) pause(d time.Duration) {
 	w.sleep(d)
-	w.applyRules()
+	w.ApplyRules()
 }
 
 func (w *world) dialKafka() *kafkatest.Client {
