@@ -153,7 +153,7 @@ func (c *client) openPartition(ctx context.Context, t catalog.TopicInfo, index i
 func (f *Frontend) confirmOwner(ctx context.Context) func(*openPartition) error {
 	var confirmed sync.Map
 	return func(p *openPartition) error {
-		confirm, _ := confirmed.LoadOrStore(p.loaded.Bundle, sync.OnceValue(func() error {
+		confirm, _ := confirmed.LoadOrStore(p.loaded.Bundle, jobs.OnceValue(func() error {
 			ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 			defer cancel()
 			return f.core.Owners.Confirm(ctx, p.loaded.Bundle)

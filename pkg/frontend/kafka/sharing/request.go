@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"geminga/pkg/broker/serving"
@@ -63,7 +62,7 @@ type storedAck struct {
 
 func (s *Service) newRequest(ctx context.Context, c Client) *request {
 	return &request{
-		Service: s, client: c, byKey: map[Key]*Answer{}, confirmed: sync.OnceValue(func() error { return s.confirmBoard(ctx) }),
+		Service: s, client: c, byKey: map[Key]*Answer{}, confirmed: jobs.OnceValue(func() error { return s.confirmBoard(ctx) }),
 	}
 }
 
