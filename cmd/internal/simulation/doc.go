@@ -1,0 +1,2 @@
+// Package simulation has no code but its test.
+package simulation
