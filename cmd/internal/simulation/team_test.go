@@ -204,6 +204,9 @@ func (w *team) read(p *model.Partition) {
 	if len(t.Readers) == 0 || len(t.Readers) < maxReaders && w.oneIn(3) {
 		r := t.AddReader(pick(w.actor, model.Subscription, model.Subscription, model.Group, model.Assigned, model.ShareGroup, model.OwnOffsets))
 		r.ByKey = r.Kind == model.Subscription && w.oneIn(2)
+		if r.Kind == model.ShareGroup {
+			r.Name += "-share" // a group keeps its type after its topic has been deleted
+		}
 	}
 	w.readWith(t, pick(w.actor, t.Readers...))
 }
