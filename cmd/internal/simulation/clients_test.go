@@ -120,6 +120,17 @@ func (a *actor) request(method, path string, body any, taken ...int) (repeated b
 	return a.administer(func(ctx context.Context, c *adminclient.Client) error { return c.Do(ctx, method, path, body, nil) }, taken...)
 }
 
+// administerOnce is administer for a call that must not take effect later, after other steps.
+func (a *actor) administerOnce(call func(context.Context, *adminclient.Client) error, taken ...int) {
+	if a.administer(call, taken...) {
+		a.awaitQuiet()
+	}
+}
+
+func (a *actor) requestOnce(method, path string, body any, taken ...int) {
+	a.administerOnce(func(ctx context.Context, c *adminclient.Client) error { return c.Do(ctx, method, path, body, nil) }, taken...)
+}
+
 // createNamespace also creates its tenant.
 func (a *actor) createNamespace(ns naming.NamespaceName) {
 	defer a.begin("create the namespace %s", ns)()

@@ -123,7 +123,7 @@ func (c *cluster) chooseSettings() {
 	c.brokerSettings = slices.Concat(common, chosen, []string{
 		"clusterName=" + clusterName, "metadataStoreUrl=bookied:" + strings.Join(addresses(c.bookies(), bookiePort), ","),
 		"kafkaListeners=SASL_PLAINTEXT://:9092", "transactionCoordinatorEnabled=true", "webSocketServiceEnabled=true",
-		"objectStores=main=s3://simulated", "backlogCacheSizeMB=0", "consoleEnabled=false",
+		"objectStores=main=s3://simulated", "objectStoreCollectIntervalSeconds=60", "backlogCacheSizeMB=0", "consoleEnabled=false",
 		"authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=broker," + superuser, "tokenSecretKey=" + secret,
 		"authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
 		"brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"geminga/pkg/kafkalog/kafkabatch"
 	"geminga/pkg/model"
 )
 
@@ -106,12 +107,17 @@ func (w *team) send(c *kgo.Client, p *model.Partition, records []*model.Record) 
 	return err == nil
 }
 
-// sendFailed waits until the records are stored or never will be, so that they have a place in the order of their partition.
+// sendFailed is for a client that repeats its sends.
 func (w *team) sendFailed(records []*model.Record, err error) {
 	w.note("that fails: %v", err)
 	if w.quietSince(records[0].Stored) {
 		w.Fatalf("a send fails in a cluster without faults: %v", err)
 	}
+	w.giveUp(records)
+}
+
+// giveUp waits until the records are stored or never will be, so that they have a place in the order of their partition.
+func (w *team) giveUp(records []*model.Record) {
 	for _, r := range records {
 		if r.Txn == nil {
 			r.Txn = &model.Transaction{Name: r.Value, Outcome: model.Unknown}
@@ -196,7 +202,10 @@ func (w *team) poll(c *kgo.Client) []*kgo.Record {
 			time.Sleep(100 * time.Millisecond)
 		}
 	})
-	return fetches.Records()
+	// The last chunk of a message whose first one is gone comes with a header that says so, and counts as missing.
+	return slices.DeleteFunc(fetches.Records(), func(r *kgo.Record) bool {
+		return len(r.Headers) > 0 && r.Headers[0].Key == kafkabatch.UnconvertedHeader
+	})
 }
 
 func delivered(r *kgo.Record) model.Delivered {

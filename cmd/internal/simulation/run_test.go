@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,10 +23,11 @@ const patience = 5 * time.Minute
 // run is one seed: a cluster, the nemesis that breaks it, and the actors that use it.
 type run struct {
 	*cluster
-	seed    uint64
-	dir     string
-	history history
-	ticks   atomic.Int64 // shows watchClock that time passes
+	seed      uint64
+	dir       string
+	history   history
+	ticks     atomic.Int64 // shows watchClock that time passes
+	stopClock func()
 	// unit scales the retentions and other policies, so that they act within the run.
 	unit time.Duration
 
@@ -36,6 +38,9 @@ type run struct {
 
 func newRun(seed uint64, dir string) *run {
 	s := &run{seed: seed, dir: dir, unit: time.Minute}
+	if isMonth(seed) {
+		s.unit = 6 * time.Hour
+	}
 	s.history.file = sure(os.Create(filepath.Join(dir, logFile)))
 	return s
 }
@@ -50,33 +55,70 @@ type workload interface {
 
 func (s *run) simulate() {
 	director := s.newActor("run")
-	stopClock := s.startClock()
 	s.cluster = newCluster(s)
+	s.startClock()
 	s.startAll()
 	s.awaitReady(director)
-
-	streams := newStreams(s)
-	teams := []*team{newTeam(s, "red"), newTeam(s, "blue")}
-	all := []workload{streams, newOperator(s), teams[0], teams[1]}
-
-	ctx, stop := context.WithCancel(context.Background())
-	working := s.each(all, func(w workload) { w.work(ctx) })
-	newNemesis(s).strikeFor(*lengthFlag)
-	stop()
-	director.await(working)
-	director.await(s.each(all, workload.finish))
-
-	s.tally.Simulated = time.Since(epoch)
+	if isMonth(s.seed) {
+		s.simulateMonth(director)
+	} else {
+		s.simulateFaults(director)
+	}
+	s.tally.Simulated += time.Since(epoch)
 	s.stopAll()
-	stopClock()
+	s.stopClock()
 	time.Sleep(10 * time.Minute) // until what the kills have left waiting gives up; the bubble must be empty then
 }
 
-// each returns a channel that is closed when f has returned for all workloads.
-func (s *run) each(all []workload, f func(workload)) <-chan struct{} {
+// simulateFaults leaves some workloads out, so that the time goes to more faults, and some brokers are idle when they meet one.
+func (s *run) simulateFaults(director *actor) {
+	teams := []*team{newTeam(s, "red")}
+	if director.oneIn(2) {
+		teams = append(teams, newTeam(s, "blue"))
+	}
+	var lasting []workload // they can go on in a restored cluster
+	for _, w := range teams {
+		lasting = append(lasting, w)
+	}
+	if director.oneIn(2) {
+		lasting = append(lasting, newAccess(s))
+	}
+	if director.oneIn(3) {
+		lasting = append(lasting, newLimited(s))
+	}
+	all := slices.Clone(lasting)
+	if !director.oneIn(3) {
+		all = append(all, newStreams(s), newOperator(s))
+	}
+
+	ctx, stop := context.WithCancel(context.Background())
+	working := each(all, func(w workload) { w.work(ctx) })
+	newNemesis(s).strikeFor(*lengthFlag)
+	stop()
+	director.await(working)
+	director.await(each(all, workload.finish))
+	s.audit(teams)
+	if director.oneIn(4) {
+		s.loseAllDisks(director)
+		director.await(each(lasting, workload.finish))
+	} else {
+		auditor{s.newActor("auditor")}.deleteEverything()
+	}
+}
+
+func (s *run) audit(teams []*team) {
+	a := auditor{s.newActor("auditor")}
+	for _, w := range teams {
+		a.compareLimit(w.namespace)
+	}
+	a.compareLedgers()
+}
+
+// each returns a channel that is closed when f has returned for all.
+func each[T any](all []T, f func(T)) <-chan struct{} {
 	var wg sync.WaitGroup
-	for _, w := range all {
-		wg.Go(func() { f(w) })
+	for _, one := range all {
+		wg.Go(func() { f(one) })
 	}
 	return inBackground(wg.Wait)
 }
@@ -91,8 +133,9 @@ func inBackground(f func()) <-chan struct{} {
 }
 
 // startClock shows that time passes, and fails the run when an actor is stuck in a cluster without faults.
-func (s *run) startClock() (stop func()) {
+func (s *run) startClock() {
 	ctx, stop := context.WithCancel(context.Background())
+	s.stopClock = stop
 	go func() {
 		for jobs.Pause(ctx, time.Second) == nil {
 			s.ticks.Add(1)
@@ -101,7 +144,6 @@ func (s *run) startClock() (stop func()) {
 			}
 		}
 	}()
-	return stop
 }
 
 func (s *run) stuckActor() (_ *actor, what string) {

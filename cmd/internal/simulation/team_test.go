@@ -36,7 +36,8 @@ type step struct {
 }
 
 var steps = []step{
-	{34, (*team).produce},
+	{30, (*team).produce},
+	{4, (*team).produceInChunks},
 	{28, (*team).read},
 	{5, (*team).beginTransaction},
 	{7, func(w *team, _ *model.Partition) { w.endTransaction() }},
@@ -47,7 +48,9 @@ var steps = []step{
 	{3, (*team).changePolicy},
 	{2, (*team).deleteSome},
 	{3, func(w *team, _ *model.Partition) { w.addTopic() }},
-	{2, (*team).deleteAndCreateAgain},
+	{1, (*team).deleteAndCreateAgain},
+	{1, func(w *team, _ *model.Partition) { w.takeBackup() }},
+	{1, (*team).undoDeletion},
 }
 
 func newTeam(s *run, name string) *team {
@@ -120,17 +123,6 @@ func (w *team) createTopic(local string) *model.Topic {
 	return t
 }
 
-// administerOnce is administer for a call that must not take effect later, after other steps.
-func (w *team) administerOnce(call func(context.Context, *adminclient.Client) error, taken ...int) {
-	if w.administer(call, taken...) {
-		w.awaitQuiet()
-	}
-}
-
-func (w *team) requestOnce(method, path string, body any, taken ...int) {
-	w.administerOnce(func(ctx context.Context, c *adminclient.Client) error { return c.Do(ctx, method, path, body, nil) }, taken...)
-}
-
 var reachedRecreate = newPath("team: delete a topic and create it again")
 
 // deleteAndCreateAgain gives the new topic's readers the names of the old ones, of which nothing may be left.
@@ -179,7 +171,11 @@ func (w *team) beginTransaction(p *model.Partition) {
 	w.serial++
 	txn := &model.Transaction{Name: fmt.Sprint(w.name, "-txn", w.serial)}
 	w.transactions = append(w.transactions, txn)
-	w.beginByKafka(p.Topic, txn)
+	if w.oneIn(2) {
+		w.beginByKafka(p.Topic, txn)
+	} else {
+		w.beginByPulsar(p.Topic.Partitions, txn)
+	}
 }
 
 // endTransaction leaves the outcome to the transaction's End, which may not learn it.
@@ -352,10 +348,25 @@ func (w *team) changePolicy(p *model.Partition) {
 	default:
 		ttl := pick(w.actor, 0, 3*w.unit, 6*w.unit)
 		defer w.begin("set the TTL of %s to %v", t.Name.Local, ttl)()
-		w.setPolicy(fmt.Sprint(path, "/messageTTL?messageTTL=", int(ttl.Seconds())), struct{}{})
-		t.TTL = ttl
+		w.expireAfter(t, ttl)
 	}
 	w.ApplyRules()
+}
+
+// expireAfter sets a TTL, or a quota that evicts a backlog by its age, which acts the same.
+func (w *team) expireAfter(t *model.Topic, ttl time.Duration) {
+	path, seconds := adminclient.TopicPath(t.Name), int32(ttl.Seconds())
+	var quota any
+	if ttl > 0 && w.oneIn(2) {
+		w.note("it is a quota")
+		quota, seconds = policy.BacklogQuota{Seconds: seconds, Action: policy.EvictBacklog}, 0
+	}
+	if ttl > 0 && (t.TTL == 0 || ttl < t.TTL) {
+		t.TTL = ttl
+	}
+	w.setPolicy(fmt.Sprint(path, "/messageTTL?messageTTL=", seconds), struct{}{})
+	w.setPolicy(path+"/backlogQuota?backlogQuotaType="+policy.QuotaOfAge, quota)
+	t.TTL = ttl
 }
 
 func (w *team) deleteSome(p *model.Partition) {
