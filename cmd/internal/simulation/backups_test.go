@@ -59,7 +59,7 @@ func (w *team) undoDeletion(p *model.Partition) {
 	w.awaitQuiet() // an acknowledgement that a cut holds back is not in the backup
 	id := w.takeBackup()
 	w.deleteTopic(t)
-	w.runJob(adminclient.BackupRequest{Kind: "restore", Backup: id, Only: kafkaName(t.Name)}, "exist")
+	w.runJob(adminclient.BackupRequest{Kind: "restore", Backup: id, Only: t.Name.String()}, "exist")
 	for _, r := range t.Readers {
 		if r.Kind == model.Group || r.Kind == model.Assigned || r.Kind == model.Table {
 			for i := range r.Places {

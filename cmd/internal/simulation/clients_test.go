@@ -5,6 +5,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -42,6 +43,7 @@ type application struct {
 	*simnet.Process
 	zone *zone
 	role string
+	logs bool // its clients write to the log of the run
 }
 
 // newApplication returns one of the superuser.
@@ -56,12 +58,22 @@ func (a *actor) shuffledBrokers() []*daemon {
 	return all
 }
 
+func (app *application) log() io.Writer {
+	return writerFunc(func(line []byte) (int, error) {
+		app.history.add(event{who: app.name, text: strings.TrimSpace(string(line))}, false)
+		return len(line), nil
+	})
+}
+
 // kafka returns a client with franz-go's defaults.
 func (app *application) kafka(options ...kgo.Opt) *kgo.Client {
 	options = append(options, kgo.SeedBrokers(addresses(app.shuffledBrokers(), kafkaPort)...), kgo.Dialer(dialerOf(app.Process)),
 		kgo.SASL(plain.Auth{User: app.role, Pass: "token:" + app.token(app.role)}.AsMechanism()))
-	if *verboseFlag {
-		options = append(options, kgo.WithLogger(kgo.BasicLogger(app.logOf(app.name, func() bool { return false }), kgo.LogLevelDebug, nil)))
+	switch {
+	case *verboseFlag:
+		options = append(options, kgo.WithLogger(kgo.BasicLogger(app.log(), kgo.LogLevelDebug, nil)))
+	case app.logs:
+		options = append(options, kgo.WithLogger(kgo.BasicLogger(app.log(), kgo.LogLevelInfo, nil)))
 	}
 	return sure(kgo.NewClient(options...))
 }
@@ -73,8 +85,8 @@ func (app *application) pulsar() *client.Client {
 		URL: "pulsar://" + strings.Join(addresses(app.shuffledBrokers(), pulsarPort), ","), Credentials: client.Token(app.token(app.role)),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) { return dial(ctx, "tcp", address) },
 	}
-	if *verboseFlag {
-		o.Logger = slog.New(slog.NewTextHandler(app.logOf(app.name, func() bool { return false }), &slog.HandlerOptions{Level: slog.LevelDebug}))
+	if *verboseFlag || app.logs {
+		o.Logger = slog.New(slog.NewTextHandler(app.log(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
 	return sure(client.New(o))
 }

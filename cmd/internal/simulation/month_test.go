@@ -84,21 +84,23 @@ func (a auditor) awaitExpiry() {
 	})
 }
 
-// awaitRetention wants every topic to be empty whose retention has run out, unless a subscription or a share group may hold it.
+// awaitRetention wants every topic to be empty whose retention has run out, unless a subscription or a share group may hold it. A topic
+// that an administrator has compacted keeps all newer messages for its next compaction, as the manual warns.
 func (a auditor) awaitRetention(w *team) {
 	for _, t := range w.Topics {
 		keeps, _ := w.Keeps(t)
 		held := t.TTL == 0 && slices.ContainsFunc(t.Readers, func(r *model.Reader) bool {
 			return r.Kind == model.Subscription || r.Kind == model.ShareGroup
 		})
-		if keeps == model.ForEver || held {
+		if keeps == model.ForEver || held || w.compacted[t] && !t.Compacts {
 			continue
 		}
 		end := a.begin("wait until %s is empty, whose retention is %v", t.Name.Local, keeps)
-		a.administer(func(ctx context.Context, _ *adminclient.Client) error {
+		a.administer(func(ctx context.Context, c *adminclient.Client) error {
 			sizes, _, err := a.storageBytes(ctx, w.namespace)
 			if size := sizes[t.Name.String()]; size > 0 {
-				return fmt.Errorf("it has %d bytes", size)
+				detail, _ := c.TopicDetail(ctx, t.Name)
+				return fmt.Errorf("it has %d bytes, and the subscriptions %+v", size, detail.Subscriptions)
 			}
 			return err
 		})

@@ -60,7 +60,7 @@ func (a *actor) move(partition naming.TopicName) {
 	switch {
 	case err != nil:
 	case reached == reachedMove:
-		err = c.Do(ctx, http.MethodPut, bundlePath+"/unload?destinationBroker="+url.QueryEscape(to.address(pulsarPort)), nil, nil)
+		err = c.Do(ctx, http.MethodPut, bundlePath+"/unload?destinationBroker="+url.QueryEscape(to.address(webPort)), nil, nil)
 	case reached == reachedSplit:
 		err = c.Do(ctx, http.MethodPut, bundlePath+"/split?unload="+pick(a, "true", "false"), nil, nil)
 	default:

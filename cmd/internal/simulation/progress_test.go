@@ -63,6 +63,8 @@ type watched struct {
 	waitingSince func(partition int) (time.Time, *message)
 	coordinated  bool // it also needs the broker that coordinates its group
 	unwatched    bool
+	// excused is when it last needed a broker or a store that it could not reach, by partition.
+	excused []time.Time
 }
 
 type producer struct {
@@ -102,7 +104,9 @@ func (p *progress) addStream(name naming.TopicName, partitions int) *stream {
 func (p *progress) watch(kind string, t *stream, z *zone) *watched {
 	a := p.newActor(fmt.Sprint("client-", len(p.clients)))
 	a.note("is %s of %s in zone %s", kind, t.Name.Local, z.name)
-	c := &watched{application: a.newApplication(z), progress: p, kind: kind, stream: t}
+	app := a.newApplication(z)
+	app.logs = true
+	c := &watched{application: app, progress: p, kind: kind, stream: t, excused: make([]time.Time, t.Partitions)}
 	p.clients = append(p.clients, c)
 	return c
 }
@@ -240,7 +244,7 @@ func (c *watched) checkPartition(partition int, service service) {
 	if m == nil {
 		return
 	}
-	waited, bound := min(time.Since(since), time.Since(service.since)), kafkaBound
+	waited, bound := min(time.Since(since), time.Since(service.since), time.Since(c.excused[partition])), kafkaBound
 	if strings.Contains(c.kind, "Pulsar") {
 		bound = pulsarBound
 	}
@@ -249,8 +253,9 @@ func (c *watched) checkPartition(partition int, service service) {
 		c.mu.Lock()
 		c.tally.pause(c.kind, waited)
 		c.mu.Unlock()
-	case waited <= bound:
+	case waited < 5*time.Second:
 	case service.storeFails || c.coordinated || c.mayHaveOwnerAmong(service.beyondReach, partition):
+		c.excused[partition] = time.Now()
 		c.reach(reachedExcused)
 		return
 	}
@@ -260,11 +265,9 @@ func (c *watched) checkPartition(partition int, service service) {
 	}
 }
 
-// mayHaveOwnerAmong is also true if the partition has moved lately, since one of these brokers may have had it until then.
 func (c *watched) mayHaveOwnerAmong(brokers []*daemon, partition int) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	owner, err := c.rest(brokers[0], superuser).Lookup(ctx, c.stream.Name.WithPartition(partition))
-	return err != nil || c.movedSince(time.Now().Add(-longestBound)) ||
-		slices.ContainsFunc(brokers, func(d *daemon) bool { return strings.HasSuffix(owner.BrokerURL, d.address(pulsarPort)) })
+	return err != nil || slices.ContainsFunc(brokers, func(d *daemon) bool { return strings.HasSuffix(owner.BrokerURL, d.address(pulsarPort)) })
 }

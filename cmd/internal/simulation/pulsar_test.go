@@ -168,6 +168,7 @@ func (w *team) readByKey(t *model.Topic, r *model.Reader) {
 				}
 			})
 		}
+		w.produce(p) // the first consumer may have taken all older messages
 		used := map[*client.Consumer]bool{}
 		for idle := false; !idle || len(g.missing()) > 0; {
 			select {

@@ -27,6 +27,7 @@ type team struct {
 	serial       int
 	commits      map[*model.Place]commit
 	finishedFor  map[finish]bool
+	compacted    map[*model.Topic]bool // by an administrator
 }
 
 // step is something that a team does to one of its partitions, or to the topic of that.
@@ -55,7 +56,7 @@ var steps = []step{
 
 func newTeam(s *run, name string) *team {
 	w := &team{actor: s.newActor(name), namespace: naming.NamespaceName{Tenant: name, Namespace: "apps"}}
-	w.commits, w.finishedFor = map[*model.Place]commit{}, map[finish]bool{}
+	w.commits, w.finishedFor, w.compacted = map[*model.Place]commit{}, map[finish]bool{}, map[*model.Topic]bool{}
 	w.Model = model.Model{Test: w.actor, OffsetsRetention: s.offsetsRetention(), FetchHold: s.fetchHold()}
 	w.createNamespace(w.namespace)
 	// Without this, a message that a Pulsar producer sends again could be stored twice. The streams do without.
@@ -309,6 +310,7 @@ func (w *team) compact(p *model.Partition) {
 		return err
 	}, http.StatusNotFound)
 	p.CompactedBefore = len(p.Records)
+	w.compacted[p.Topic] = true
 	if p.Topic.Compacts {
 		p.Compact(func(*model.Record) bool { return true })
 	}
