@@ -94,7 +94,7 @@ func TestLinksSecuredStandaloneOpensNoBookiePort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := newServer(conf, report)
+	s, err := newServer(Host{}, conf, report)
 	if err != nil {
 		t.Fatal(err)
 	}
