@@ -272,21 +272,28 @@ func (w *world) changePolicy(t *Topic) {
 	w.pause(time.Second)
 }
 
-// underLimits produces and reads while the tenant's rates hold both back. That may delay records, and must change nothing else.
+// underLimits produces and reads while the tenant's rates hold both back. That must delay records, and change nothing else.
 func (w *world) underLimits(t *Topic, p *Partition) {
-	rate := int64(pick(w, 50, 200))
-	w.note("limit the tenant to %d messages a second", rate)
-	limit := func(to *int64) {
-		changes := policy.LimitChanges{policy.PublishMessages: to, policy.DispatchMessages: to}
+	// A tenant may be ahead by a second's worth, and by the last step of each protocol.
+	const publishRate, records, ahead = 5, 30, 20
+	dispatchRate := int64(pick(w, 50, 200))
+	w.note("limit the tenant to publishing %d and consuming %d messages a second", publishRate, dispatchRate)
+	limit := func(publish, dispatch *int64) {
+		changes := policy.LimitChanges{policy.PublishMessages: publish, policy.DispatchMessages: dispatch}
 		w.must(w.broker.Catalog.Limits.Records.ChangeTenant(w.ctx(), namespace.Tenant, changes))
 	}
-	limit(&rate)
-	w.limitedUntil = time.Now().Add(Early / 2)
-	for range 3 {
+	limit(new(int64(publishRate)), &dispatchRate)
+	w.pause(time.Second)
+	began, before := time.Now(), len(p.Records)
+	w.limitedUntil = began.Add(Early / 2)
+	for len(p.Records) < before+records {
 		w.produce(p, nil)
 	}
+	if took := time.Since(began); took < (records-ahead)*time.Second/publishRate {
+		w.t.Fatalf("%d records take %v at a limit of %d a second", records, took, publishRate)
+	}
 	w.read(t)
-	limit(nil)
+	limit(nil, nil)
 	w.limitedUntil = time.Time{}
 }
 

@@ -37,12 +37,18 @@ const (
 var namespace = naming.NamespaceName{Tenant: "public", Namespace: "default"}
 
 func TestRandomAcrossProtocols(t *testing.T) {
+	foundNearby := 0
 	inEachWorld(t, 8, func(w *world) {
 		for range stepsPerSeed {
 			w.step()
 		}
 		w.finish()
+		w.nearby.check(w.t)
+		foundNearby += w.nearby.found
 	})
+	if foundNearby == 0 && !t.Failed() {
+		t.Error("no nearby broker has read from the storage")
+	}
 }
 
 func inEachWorld(t *testing.T, usualSeeds int, run func(*world)) {
@@ -73,6 +79,7 @@ type world struct {
 	offloading offload.Defaults
 
 	backlogCache bool
+	nearby       nearbyReads
 
 	typed bool
 	marks [len(avroVersions)][]byte // of avroVersions
