@@ -43,6 +43,9 @@ type cluster struct {
 	objects storetest.Store
 	key     auth.Key
 
+	jitter   int           // in multiples of the delay between zones
+	syncTime time.Duration // of a journal without a fault
+
 	brokerSettings, bookieSettings []string
 	generation                     int // of the bookies' disks
 }
@@ -57,6 +60,7 @@ func newCluster(s *run) *cluster {
 		z.bookie = &daemon{cluster: c, zone: z, name: "bookie-" + name, host: c.net.AddHost(fmt.Sprintf("127.77.%d.2", i+1))}
 		c.zones = append(c.zones, z)
 	}
+	c.jitter, c.syncTime = pick(c.actor, 0, 1, 5), pick(c.actor, 0, time.Millisecond, 5*time.Millisecond)
 	c.setDelays(c.between(300*time.Microsecond, 2*time.Millisecond))
 	c.chooseSettings()
 	c.newDisks()
@@ -71,7 +75,7 @@ func (c *cluster) setDelays(betweenZones time.Duration) {
 			for _, from := range here.hosts() {
 				for _, to := range there.hosts() {
 					if here != there {
-						c.net.SetDelay(from, to, betweenZones)
+						c.net.SetDelay(from, to, betweenZones, betweenZones*time.Duration(c.jitter))
 					}
 				}
 			}

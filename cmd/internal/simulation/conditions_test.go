@@ -24,6 +24,8 @@ type conditions struct {
 	cuts     map[[2]*simnet.Host]int
 	unwell   map[*daemon]int // it is down, or its disk does not work
 	storeBad int
+
+	warning chan struct{} // closed just before the next fault
 }
 
 func (c *conditions) change(f func()) {
@@ -34,6 +36,25 @@ func (c *conditions) change(f func()) {
 	}
 	c.changed = time.Now()
 	f()
+}
+
+// nextFault returns a channel that is closed some milliseconds before the next fault begins.
+func (c *conditions) nextFault() <-chan struct{} {
+	c.state.Lock()
+	defer c.state.Unlock()
+	if c.warning == nil {
+		c.warning = make(chan struct{})
+	}
+	return c.warning
+}
+
+func (c *conditions) warnStreams() {
+	c.state.Lock()
+	defer c.state.Unlock()
+	if c.warning != nil {
+		close(c.warning)
+		c.warning = nil
+	}
 }
 
 // calmFor returns for how long the cluster has been without faults, and -1 during one.

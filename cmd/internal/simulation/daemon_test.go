@@ -94,7 +94,7 @@ func (d *daemon) startLocked() {
 	p := &process{network: d.host.Start(), signal: signal, ended: make(chan struct{})}
 	d.process = p
 	if d.isBookie() {
-		p.disk = simdisk.NewInject(d.disk)
+		p.disk = simdisk.NewInject(d.withLatency(d.disk))
 	}
 	if d.breakDisk != nil {
 		p.mayFail.Store(true)
@@ -109,6 +109,15 @@ func (d *daemon) startLocked() {
 		}
 		signal()
 	}()
+}
+
+// withLatency lets a power cut find writes that are not synced.
+func (d *daemon) withLatency(disk *simdisk.Mem) *simdisk.Inject {
+	slow := simdisk.NewInject(disk)
+	if d.cluster.syncTime > 0 {
+		slow.DelayIf(func(op simdisk.Op) bool { return op.Kind == simdisk.OpSync && isJournalIO(op) }, d.cluster.syncTime)
+	}
+	return slow
 }
 
 func (d *daemon) serve(ctx context.Context, p *process) error {

@@ -89,7 +89,7 @@ func newNemesis(s *run) *nemesis {
 func (n *nemesis) strikeFor(length time.Duration) {
 	for began := time.Now(); time.Since(began) < length; {
 		time.Sleep(n.between(quiet+2*time.Second, 2*quiet))
-		for range pick(n.actor, 1, 1, 2, 4) {
+		for range pick(n.actor, 1, 2, 3, 6) {
 			n.episode()
 			time.Sleep(n.between(0, 3*time.Second))
 		}
@@ -98,7 +98,8 @@ func (n *nemesis) strikeFor(length time.Duration) {
 
 // duration is often about as long as an election or a suspicion, and often longer than any client may be kept waiting.
 func (n *nemesis) duration() time.Duration {
-	return pick(n.actor, n.between(0, 3*time.Second), n.between(3*time.Second, 15*time.Second), n.between(15*time.Second, time.Minute),
+	short := n.between(3*time.Second, 15*time.Second)
+	return pick(n.actor, n.between(0, time.Second), n.between(0, 5*time.Second), short, short, n.between(15*time.Second, time.Minute),
 		n.between(longestBound, longestBound+30*time.Second))
 }
 
@@ -117,7 +118,7 @@ func (n *nemesis) episode() {
 }
 
 func (n *nemesis) strike() (end func()) {
-	f, z := pick(n.actor, n.faults...), pick(n.actor, n.zones...)
+	f, z := pick(n.actor, n.faults...), n.aim()
 	n.note("%s, in zone %s", f.name, z.name)
 	n.reach(f.name)
 	n.change(func() {
@@ -132,6 +133,32 @@ func (n *nemesis) strike() (end func()) {
 		n.note("end of %s", f.name)
 		n.change(func() { n.conditions.faults-- })
 	}
+}
+
+// moments are phrases of the steps and log lines after which something is under way for some milliseconds.
+var moments = regexp.MustCompile(
+	`ledger full|managed ledger open|ledgers trimmed|bundle |offload|compact|msg=Audit|^.{31}(produce|end |it commits|it ack|it finishes|` +
+		`run the job|delete |truncate|create |operator: )`)
+
+// aim often waits for such a moment, since a fault at a random time nearly always meets a cluster that is between two things. It returns
+// the zone for the fault.
+func (n *nemesis) aim() *zone {
+	z := pick(n.actor, n.zones...)
+	skip, aims, follows, delay := n.random.IntN(6), !n.oneIn(4), n.oneIn(2), n.between(0, pick[time.Duration](n.actor, 5, 20, 80)*time.Millisecond)
+	if aims {
+		e := n.history.await(func(e event) bool {
+			if moments.MatchString(e.text) {
+				skip--
+			}
+			return skip < 0
+		}, 15*time.Second)
+		if i := slices.IndexFunc(n.zones, func(z *zone) bool { return z.broker.name == e.who }); i >= 0 && follows {
+			z = n.zones[i]
+		}
+	}
+	n.warnStreams()
+	time.Sleep(delay)
+	return z
 }
 
 func (n *nemesis) other(z *zone) *zone {

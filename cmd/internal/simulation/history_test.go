@@ -20,6 +20,9 @@ type history struct {
 	mu     sync.Mutex
 	file   *os.File
 	events []event
+	// awaited gets the next event that its function accepts.
+	awaited chan event
+	accepts func(event) bool
 }
 
 type event struct {
@@ -37,6 +40,24 @@ func (h *history) add(e event, keep bool) {
 	h.file.WriteString(e.text)
 	if keep {
 		h.events = append(h.events, e)
+	}
+	if h.accepts != nil && h.accepts(e) {
+		h.accepts = nil
+		h.awaited <- e
+	}
+}
+
+// await returns the next event that a function accepts, or the zero event after some time. Calls must not overlap.
+func (h *history) await(accepts func(event) bool, atMost time.Duration) event {
+	awaited := make(chan event, 1)
+	h.mu.Lock()
+	h.awaited, h.accepts = awaited, accepts
+	h.mu.Unlock()
+	select {
+	case e := <-awaited:
+		return e
+	case <-time.After(atMost):
+		return event{}
 	}
 }
 

@@ -99,18 +99,27 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// eachSend calls send for one partition after the other, about once a second.
+// eachSend calls send for one partition after the other, every few seconds. It sends a burst as a fault begins, so that the fault meets
+// messages at every stage of their way.
 func (p *producer) eachSend(ctx context.Context, send func(*message)) {
-	for i := 0; jobs.Pause(ctx, p.between(200*time.Millisecond, 4*time.Second)) == nil; i++ {
-		for range pick(p.actor, 1, 1, 1, 3) {
+	for i := 0; ; i++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(p.between(time.Second, 6*time.Second)):
 			send(p.newMessage(i % p.stream.Partitions))
+		case <-p.nextFault():
+			for range p.random.IntN(12) {
+				send(p.newMessage(p.random.IntN(p.stream.Partitions)))
+				time.Sleep(p.between(0, 12*time.Millisecond))
+			}
 		}
 	}
 }
 
 // payload is large enough for the journals to fill segments and take snapshots.
 func (p *producer) payload(m *message) []byte {
-	value := make([]byte, len(m.id)+1+pick(p.actor, 0, 100, 1000, 8000))
+	value := make([]byte, len(m.id)+1+pick(p.actor, 0, 100, 1000, 20_000))
 	for i := range value {
 		value[i] = byte(p.random.Uint32())
 	}

@@ -359,7 +359,7 @@ func (w *team) changePolicy(p *model.Partition) {
 func (w *team) expireAfter(t *model.Topic, ttl time.Duration) {
 	path, seconds := adminclient.TopicPath(t.Name), int32(ttl.Seconds())
 	var quota any
-	if ttl > 0 && w.oneIn(2) {
+	if ttl == 3*w.unit && w.oneIn(2) { // a quota must be below the retention
 		w.note("it is a quota")
 		quota, seconds = policy.BacklogQuota{Seconds: seconds, Action: policy.EvictBacklog}, 0
 	}

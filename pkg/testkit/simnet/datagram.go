@@ -56,7 +56,7 @@ func (s *socket) WriteTo(b []byte, address net.Addr) (int, error) {
 	}
 	l, to := n.linkLocked(s.process.host, there), there.sockets[udp.AddrPort().Port()]
 	if !l.cut && to != nil && len(to.waiting) < mostWaiting {
-		to.waiting = append(to.waiting, datagram{slices.Clone(b), s.address, time.Now().Add(l.delay)})
+		to.waiting = append(to.waiting, datagram{slices.Clone(b), s.address, l.arrival()})
 		slices.SortStableFunc(to.waiting, func(a, b datagram) int { return a.arrival.Compare(b.arrival) })
 		to.arrived.notify()
 	}

@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"time"
@@ -17,9 +18,17 @@ type Net struct {
 
 // link is one direction between two hosts.
 type link struct {
-	delay time.Duration
-	cut   bool
-	held  map[*pipe]struct{} // those with bytes that wait for the end of the cut
+	delay, jitter time.Duration
+	cut           bool
+	held          map[*pipe]struct{} // those with bytes that wait for the end of the cut
+}
+
+// arrival returns when a packet that is sent now arrives.
+func (l *link) arrival() time.Time {
+	if l.jitter > 0 {
+		return time.Now().Add(l.delay + rand.N(l.jitter))
+	}
+	return time.Now().Add(l.delay)
 }
 
 // New returns a network without hosts.
@@ -63,11 +72,12 @@ func (n *Net) linkLocked(from, to *Host) *link {
 	return l
 }
 
-// SetDelay sets how long a packet takes in one direction.
-func (n *Net) SetDelay(from, to *Host, d time.Duration) {
+// SetDelay sets how long a packet takes in one direction, and how much longer it may take by chance. A stream keeps its order.
+func (n *Net) SetDelay(from, to *Host, delay, jitter time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.linkLocked(from, to).delay = d
+	l := n.linkLocked(from, to)
+	l.delay, l.jitter = delay, jitter
 }
 
 // SetCut drops the packets of one direction, or lets them pass again.

@@ -35,8 +35,8 @@ func onRig(t *testing.T, run func(r *rig)) {
 	bubble.Test(t, func(t *testing.T) {
 		r := &rig{T: t, net: New()}
 		r.a, r.b = r.net.AddHost("127.1.0.1"), r.net.AddHost("127.1.0.2")
-		r.net.SetDelay(r.a, r.b, delay)
-		r.net.SetDelay(r.b, r.a, delay)
+		r.net.SetDelay(r.a, r.b, delay, 0)
+		r.net.SetDelay(r.b, r.a, delay, 0)
 		r.client, r.server = r.a.Start(), r.b.Start()
 		l := sure(r.server.Listen("0.0.0.0:80"))
 		r.near = sure(r.client.Dial(t.Context(), "127.1.0.2:80"))

@@ -83,7 +83,7 @@ func (p *pipe) sendLocked(s segment) {
 	if p.link.cut {
 		p.link.held[p] = struct{}{}
 	} else {
-		s.arrival = time.Now().Add(p.link.delay)
+		s.arrival = p.link.arrival()
 	}
 	p.segments = append(p.segments, s)
 	p.size += len(s.data)
@@ -95,7 +95,7 @@ func (p *pipe) sendLocked(s segment) {
 func (p *pipe) releaseLocked() {
 	for i := range p.segments {
 		if p.segments[i].arrival.IsZero() {
-			p.segments[i].arrival = time.Now().Add(p.link.delay)
+			p.segments[i].arrival = p.link.arrival()
 		}
 	}
 	p.readable.notify()
