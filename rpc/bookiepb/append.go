@@ -160,6 +160,7 @@ type PlainResult struct {
 	Epoch   uint64
 	Leader  string
 	Message string
+	Bytes   int64
 }
 
 func (m *AppendResults) unmarshalWire(data mem.BufferSlice, pool mem.BufferPool) error {
@@ -204,6 +205,8 @@ func (r *PlainResult) unmarshal(b []byte) error {
 			r.Leader = string(f.bytes)
 		case f.kind == protowire.BytesType && f.number == 6:
 			r.Message = string(f.bytes)
+		case f.kind == protowire.VarintType && f.number == 7:
+			r.Bytes = int64(f.varint)
 		}
 	}
 	return nil
@@ -212,5 +215,5 @@ func (r *PlainResult) unmarshal(b []byte) error {
 // Plain returns r in the form that append streams use.
 func (r *Result) Plain() PlainResult {
 	return PlainResult{Code: r.GetCode(), Ledger: r.GetLedger(), Last: r.GetLast(), Epoch: r.GetEpoch(),
-		Leader: r.GetLeader(), Message: r.GetMessage()}
+		Leader: r.GetLeader(), Message: r.GetMessage(), Bytes: r.GetBytes()}
 }

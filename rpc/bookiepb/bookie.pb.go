@@ -127,6 +127,7 @@ type Result struct {
 	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Leader        string                 `protobuf:"bytes,5,opt,name=leader,proto3" json:"leader,omitempty"`   // address of the group's leader, when known
 	Message       string                 `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"` // for people; never parsed
+	Bytes         int64                  `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`    // of the payloads up to last, in the answer to a fence; 0: not known. Older builds lack it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -201,6 +202,13 @@ func (x *Result) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *Result) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
 }
 
 // AppendRequest is a run of encoded ledger commands (package ledger describes the encoding).
@@ -3374,14 +3382,15 @@ var File_bookie_proto protoreflect.FileDescriptor
 
 const file_bookie_proto_rawDesc = "" +
 	"\n" +
-	"\fbookie.proto\x12\x11geminga.bookie.v1\"\xa9\x01\n" +
+	"\fbookie.proto\x12\x11geminga.bookie.v1\"\xbf\x01\n" +
 	"\x06Result\x12+\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x17.geminga.bookie.v1.CodeR\x04code\x12\x16\n" +
 	"\x06ledger\x18\x02 \x01(\x04R\x06ledger\x12\x12\n" +
 	"\x04last\x18\x03 \x01(\x03R\x04last\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06leader\x18\x05 \x01(\tR\x06leader\x12\x18\n" +
-	"\amessage\x18\x06 \x01(\tR\amessage\"C\n" +
+	"\amessage\x18\x06 \x01(\tR\amessage\x12\x14\n" +
+	"\x05bytes\x18\a \x01(\x03R\x05bytes\"C\n" +
 	"\rAppendRequest\x12\x1a\n" +
 	"\bcommands\x18\x01 \x01(\fR\bcommands\x12\x16\n" +
 	"\x06traces\x18\x02 \x01(\fR\x06traces\"E\n" +

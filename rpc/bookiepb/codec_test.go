@@ -158,6 +158,7 @@ func TestPool(t *testing.T) {
 func TestAppendResultsAreTheGeneratedOnes(t *testing.T) {
 	want := &AppendResponse{Results: []*Result{
 		{Code: Code_OK, Ledger: 1 << 60, Last: -1, Epoch: 3},
+		{Ledger: 3, Last: 9, Epoch: 2, Bytes: 1 << 33},
 		{Code: Code_NOT_LEADER, Ledger: 2, Last: 7, Leader: "b:1", Message: "no"},
 		{},
 	}}

@@ -95,10 +95,10 @@ func (r *run) recover(ctx context.Context) (next uint64, ok bool) {
 	}
 	l := list[len(list)-1]
 	for ctx.Err() == nil && !l.isEnded() {
-		last, err := await(func(done func(ledger.EntryID, error)) { r.client.Fence(l.Ref, ledger.Epoch(r.epoch), done) })
+		found, err := await(func(done func(ledger.Extent, error)) { r.client.Fence(l.Ref, ledger.Epoch(r.epoch), done) })
 		switch {
 		case err == nil:
-			r.log.fault(l.end(last, true))
+			r.log.fault(l.end(found.Last, true))
 		case errors.Is(err, ledger.ErrFenced):
 			return 0, false // a third owner
 		case isFinal(err):

@@ -127,10 +127,10 @@ func (o *opening) loaded(item metadata.Item) {
 		o.recovered()
 	default:
 		s.info = info
-		set.env.Log.Bookies.Fence(info.ref(), set.env.Epoch, func(last ledger.EntryID, err error) {
+		set.env.Log.Bookies.Fence(info.ref(), set.env.Epoch, func(found ledger.Extent, err error) {
 			o.post(func() {
 				if !o.retry(err) {
-					o.readLast(last)
+					o.readLast(found.Last)
 				}
 			})
 		})

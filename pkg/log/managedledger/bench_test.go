@@ -33,8 +33,8 @@ func (b *instant) Append(ref ledger.Ref, _ ledger.Epoch, first ledger.EntryID, e
 
 func (b *instant) Abandon(ledger.Ref) {}
 
-func (b *instant) Fence(_ ledger.Ref, _ ledger.Epoch, done func(ledger.EntryID, error)) {
-	done(ledger.NoEntry, nil)
+func (b *instant) Fence(_ ledger.Ref, _ ledger.Epoch, done func(ledger.Extent, error)) {
+	done(ledger.Extent{Last: ledger.NoEntry}, nil)
 }
 func (b *instant) Close(_ ledger.Ref, _ ledger.EntryID, done func(error)) { done(nil) }
 func (b *instant) Delete(_ ledger.Ref, done func(error))                  { done(nil) }

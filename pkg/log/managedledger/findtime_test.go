@@ -1,6 +1,7 @@
 package managedledger_test
 
 import (
+	"strings"
 	"encoding/binary"
 	"math/rand/v2"
 	"slices"
@@ -88,6 +89,27 @@ func TestFindTime(t *testing.T) {
 			find("without an index", 1e6+20_000, len(times))
 			find("with a part of it", 1e6+int64(len(times)), len(times)-19_000)
 			findSome("after a search", 17_000)
+		}
+	})
+}
+
+// A tenant's limit refuses producers by this size, and a sample of uneven entries can be wrong by any factor.
+func TestALedgerHasItsExactSizeAfterACrash(t *testing.T) {
+	logtest.InWorld(t, func(w *logtest.World) {
+		w.Cluster.FencesTellSizes.Store(true)
+		keep := managedledger.Options{RetentionTime: -1, RetentionBytes: -1}
+		old := w.Node(1, keep)
+		old.MustOpen()
+		for range 100 {
+			old.Add("small")
+		}
+		old.Add(strings.Repeat("large", 10_000))
+		want := old.Ml.Stats().Bytes
+		old.Kill()
+		n := w.Node(2, keep)
+		n.MustOpen()
+		if got := n.Ml.Stats().Bytes; got != want || want < 50_000 {
+			w.T.Errorf("the topic had %d bytes, and has %d after a crash", want, got)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package managedledger
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -146,12 +147,12 @@ func (o *opening) fence() {
 		return
 	}
 	ref := o.info.Ledgers[o.at].Ref()
-	o.env.Bookies.Fence(ref, o.env.Epoch, func(last ledger.EntryID, err error) {
-		o.post(func() { o.fenced(ref, last, err) })
+	o.env.Bookies.Fence(ref, o.env.Epoch, func(found ledger.Extent, err error) {
+		o.post(func() { o.fenced(ref, found, err) })
 	})
 }
 
-func (o *opening) fenced(ref ledger.Ref, last ledger.EntryID, err error) {
+func (o *opening) fenced(ref ledger.Ref, found ledger.Extent, err error) {
 	switch {
 	case errors.Is(err, ledger.ErrFenced):
 		o.finish(nil, fmt.Errorf("%w: %w: %s", logerror.ErrLost, err, ref))
@@ -163,8 +164,8 @@ func (o *opening) fenced(ref ledger.Ref, last ledger.EntryID, err error) {
 		if ref == o.created { // an earlier put of ours was applied after all
 			o.created = ledger.Ref{}
 		}
-		if !o.info.CloseAt(ref.ID, last, o.info.Ledgers[o.at].Bytes) {
-			o.toClose = append(o.toClose, fencedLedger{ref, last})
+		if !o.info.CloseAt(ref.ID, found.Last, cmp.Or(found.Bytes, o.info.Ledgers[o.at].Bytes)) {
+			o.toClose = append(o.toClose, fencedLedger{ref, found.Last})
 			o.at++
 		}
 		o.fence()

@@ -14,7 +14,7 @@ import (
 // BytesAfter estimates the size of the entries after p. Any goroutine.
 func (m *ManagedLedger) BytesAfter(p ledger.Position) int64 { return m.shared.Snapshot().BytesAfter(p) }
 
-// EstimateSizes samples the ledgers whose size is unknown because their owner crashed, for stats.
+// EstimateSizes samples the ledgers whose size is unknown, for stats: their owner crashed, and a bookie of an older build fenced them.
 func (m *ManagedLedger) EstimateSizes() {
 	m.assertCurrent()
 	m.sizes.estimateNext()

@@ -17,8 +17,8 @@ type Bookies interface {
 	// Abandon drops queued and unanswered appends of ref: their waiters get no further calls, except those that
 	// have already begun.
 	Abandon(ref ledger.Ref)
-	// Fence raises the epoch and returns the last entry.
-	Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.EntryID, error))
+	// Fence raises the epoch and returns the last entry and the size.
+	Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.Extent, error))
 	// Close fixes the ledger's last entry. It retries until it gets an answer or is shut down.
 	Close(ref ledger.Ref, last ledger.EntryID, done func(error))
 	// Delete removes the ledger. It succeeds if the ledger does not exist.

@@ -142,7 +142,7 @@ func TestSilentBookiesAreNamed(t *testing.T) {
 		w.becomes(4, "bookie.leaderless.groups", "bookie=a")
 		w.becomes(3, "bookieclient.groups", "state=leaderless")
 		fenced := make(chan error)
-		w.broker.Fence(ref, 2, func(_ ledger.EntryID, err error) { fenced <- err })
+		w.broker.Fence(ref, 2, func(_ ledger.Extent, err error) { fenced <- err })
 		w.names(<-fenced, ledger.ErrOutage.Error(), fmt.Sprintf("ledger group %d has no leader", ref.Group), "no answer from b, c")
 		w.names(w.broker.CanCreate(), "the metadata group has no leader: a majority of a, b, c")
 

@@ -198,8 +198,8 @@ func (tp *simTopic) finish(ctx context.Context, l *topicLedger) bool {
 		tp.client.Abandon(l.ref)
 		l.end = l.last()
 	} else if !tp.try(ctx, "fence", func(done func(error)) {
-		tp.client.Fence(l.ref, simEpochOfNext, func(last ledger.EntryID, err error) {
-			l.end = last
+		tp.client.Fence(l.ref, simEpochOfNext, func(found ledger.Extent, err error) {
+			l.end = found.Last
 			done(err)
 		})
 	}) {

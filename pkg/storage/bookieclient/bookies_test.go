@@ -186,11 +186,15 @@ func TestRealBookies(t *testing.T) {
 					next++
 				}
 			}
-			last, err := await(t, func(done func(ledger.EntryID, error)) { c.Fence(ref, testEpoch+1, done) })
-			if err != nil || last != entries-1 {
-				t.Fatal(last, err)
+			want := ledger.Extent{Last: entries - 1}
+			for i := range entries {
+				want.Bytes += int64(len(payload(ref, i)))
 			}
-			if err := awaitErr(t, func(done func(error)) { c.Close(ref, last, done) }); err != nil {
+			found, err := await(t, func(done func(ledger.Extent, error)) { c.Fence(ref, testEpoch+1, done) })
+			if err != nil || found != want {
+				t.Fatal(found, want, err)
+			}
+			if err := awaitErr(t, func(done func(error)) { c.Close(ref, found.Last, done) }); err != nil {
 				t.Fatal(err)
 			}
 			if err := awaitErr(t, func(done func(error)) { c.Delete(ref, done) }); err != nil {
@@ -198,7 +202,7 @@ func TestRealBookies(t *testing.T) {
 			}
 			for err = nil; err == nil; { // a replica that is behind has it for a moment
 				time.Sleep(time.Millisecond)
-				_, err = read(t, c, ref, 0, last, ledger.Limits{})
+				_, err = read(t, c, ref, 0, found.Last, ledger.Limits{})
 			}
 			if !errors.Is(err, ledger.ErrNoLedger) {
 				t.Errorf("read of a ledger that is gone: %v", err)

@@ -130,7 +130,7 @@ func TestBatchedCommandsKeepTheirResults(t *testing.T) {
 				f.must(ref, ledger.Command{Op: ledger.OpCreate, Ledger: id, Epoch: ledger.Epoch(id % 3)})
 			}
 			answers.Add(1)
-			c.Fence(ref, 1, func(_ ledger.EntryID, err error) {
+			c.Fence(ref, 1, func(_ ledger.Extent, err error) {
 				defer answers.Done()
 				if !errors.Is(err, want) {
 					t.Errorf("%v: %v, want %v", ref, err, want)

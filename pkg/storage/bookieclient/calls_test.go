@@ -325,11 +325,11 @@ func TestCallsFollowTheLeader(t *testing.T) {
 			f.setLeader(f.groups[1], (b.index+1)%3)
 			return []act{breakOff, loseAck, sayUnknown, overload, doIt}[n.Add(1)%5]
 		}})
-		last, err := await(t, func(done func(ledger.EntryID, error)) { c.Fence(a.ref, testEpoch+1, done) })
-		if err != nil || last != 2 {
-			t.Fatal(last, err)
+		found, err := await(t, func(done func(ledger.Extent, error)) { c.Fence(a.ref, testEpoch+1, done) })
+		if err != nil || found.Last != 2 {
+			t.Fatal(found, err)
 		}
-		if _, err := await(t, func(done func(ledger.EntryID, error)) {
+		if _, err := await(t, func(done func(ledger.Extent, error)) {
 			c.Fence(a.ref, testEpoch, done)
 		}); !errors.Is(err, ledger.ErrFenced) {
 			t.Fatal(err)
@@ -348,7 +348,7 @@ func TestCallsFollowTheLeader(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := await(t, func(done func(ledger.EntryID, error)) {
+		if _, err := await(t, func(done func(ledger.Extent, error)) {
 			c.Fence(a.ref, testEpoch, done)
 		}); !errors.Is(err, ledger.ErrNoLedger) {
 			t.Fatal(err)
@@ -393,7 +393,7 @@ func TestUnansweredCallIsUnknown(t *testing.T) {
 		c := f.client(t, func(o *Options) { o.CallTimeout = 200 * time.Millisecond })
 		a := f.author(ledger.Ref{ID: 5, Group: 1})
 		fence := func() error {
-			_, err := await(t, func(done func(ledger.EntryID, error)) { c.Fence(a.ref, testEpoch+1, done) })
+			_, err := await(t, func(done func(ledger.Extent, error)) { c.Fence(a.ref, testEpoch+1, done) })
 			return err
 		}
 		for tries := 0; ; tries++ { // the connection is up before calls have so little time
@@ -437,7 +437,7 @@ func TestCallbacksAfterShutdown(t *testing.T) {
 			ref := ledger.Ref{ID: 1, Group: 1}
 			c.Close(ref, 0, func(err error) { errs <- err })
 			c.Delete(ref, func(err error) { errs <- err })
-			c.Fence(ref, 1, func(_ ledger.EntryID, err error) { errs <- err })
+			c.Fence(ref, 1, func(_ ledger.Extent, err error) { errs <- err })
 		}
 		calls()
 		c.Shutdown()

@@ -26,7 +26,7 @@ func TestAddressOfAnotherCluster(t *testing.T) {
 		if _, err := read(t, c, a.ref, 0, 2, ledger.Limits{}); !errors.Is(err, ledger.ErrUnknown) || !errors.Is(err, ErrWrongCluster) {
 			t.Errorf("read: %v", err)
 		}
-		if _, err := await(t, func(done func(ledger.EntryID, error)) {
+		if _, err := await(t, func(done func(ledger.Extent, error)) {
 			c.Fence(a.ref, testEpoch+1, done)
 		}); errors.Is(err, ledger.ErrNoLedger) {
 			t.Errorf("fence: %v", err)

@@ -24,15 +24,15 @@ type commandSender struct {
 // closeRetryMax is a long backoff: a group without a quorum may have many closes pending, and none is urgent.
 const closeRetryMax = 30 * time.Second
 
-func (s *commandSender) executeBounded(ref ledger.Ref, cmd *ledger.Command) (ledger.EntryID, error) {
+func (s *commandSender) executeBounded(ref ledger.Ref, cmd *ledger.Command) (ledger.Extent, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, s.opts.CallTimeout)
 	defer cancel()
 	return s.execute(ctx, ref, cmd)
 }
 
 // execute sends an idempotent command to the group's leader until it is settled or ctx ends.
-func (s *commandSender) execute(ctx context.Context, ref ledger.Ref, cmd *ledger.Command) (ledger.EntryID, error) {
-	last, unknown := ledger.ErrNotLeader, false
+func (s *commandSender) execute(ctx context.Context, ref ledger.Ref, cmd *ledger.Command) (ledger.Extent, error) {
+	last, unknown, nothing := ledger.ErrNotLeader, false, ledger.Extent{Last: ledger.NoEntry}
 	most := s.opts.RetryMax
 	if cmd.Op == ledger.OpClose {
 		most = max(most, closeRetryMax)
@@ -49,9 +49,9 @@ func (s *commandSender) execute(ctx context.Context, ref ledger.Ref, cmd *ledger
 		switch v := bookierpc.OutcomeOf(r.Code).Verdict; {
 		case v == bookierpc.Settled:
 			s.topology.setLeader(ref.Group, address)
-			return ledger.EntryID(r.Last), bookierpc.Describe(r)
+			return ledger.Extent{Last: ledger.EntryID(r.Last), Bytes: r.Bytes}, bookierpc.Describe(r)
 		case r.Code == bookiepb.Code_READ_ONLY && cmd.Op == ledger.OpCreate && !unknown:
-			return ledger.NoEntry, fmt.Errorf("%s of %v: %w", cmd.Op, ref, bookierpc.Describe(r)) // another group may have room
+			return nothing, fmt.Errorf("%s of %v: %w", cmd.Op, ref, bookierpc.Describe(r)) // another group may have room
 		case v == bookierpc.NotHere:
 			s.topology.notLeader(ref.Group, address)
 			s.topology.setLeader(ref.Group, r.Leader)
@@ -64,9 +64,9 @@ func (s *commandSender) execute(ctx context.Context, ref ledger.Ref, cmd *ledger
 		last = s.outages.explain(s.outages.ofGroup(ref.Group), last)
 	}
 	if unknown {
-		return ledger.NoEntry, fmt.Errorf("%w: %s of %v: %w", ledger.ErrUnknown, cmd.Op, ref, last)
+		return nothing, fmt.Errorf("%w: %s of %v: %w", ledger.ErrUnknown, cmd.Op, ref, last)
 	}
-	return ledger.NoEntry, fmt.Errorf("%s of %v: %w", cmd.Op, ref, last)
+	return nothing, fmt.Errorf("%s of %v: %w", cmd.Op, ref, last)
 }
 
 // executeKey says which commands may share a request. Creates get their own, because a full disk refuses the whole request.

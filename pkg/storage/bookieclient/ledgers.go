@@ -76,18 +76,18 @@ func (c *Client) create(epoch ledger.Epoch, avoid ledger.GroupID) (ledger.Ref, e
 func (c *Client) createIn(ctx context.Context, ref ledger.Ref, epoch ledger.Epoch) error {
 	ctx, cancel := context.WithTimeout(ctx, min(c.opts.TryTimeout, time.Second))
 	defer cancel()
-	last, err := c.sender.execute(ctx, ref, &ledger.Command{Op: ledger.OpCreate, Ledger: ref.ID, Epoch: epoch})
-	if err == nil && last != ledger.NoEntry {
-		err = fmt.Errorf("%w: %v has entries up to %d", ledger.ErrExists, ref, last)
+	found, err := c.sender.execute(ctx, ref, &ledger.Command{Op: ledger.OpCreate, Ledger: ref.ID, Epoch: epoch})
+	if err == nil && found.Last != ledger.NoEntry {
+		err = fmt.Errorf("%w: %v has entries up to %d", ledger.ErrExists, ref, found.Last)
 	}
 	return err
 }
 
-// Fence raises the epoch of a ledger and returns its last entry. It may be repeated.
-func (c *Client) Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.EntryID, error)) {
+// Fence raises the epoch of a ledger and returns its last entry and its size. It may be repeated.
+func (c *Client) Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.Extent, error)) {
 	c.queues.add(callFence, ref.Group, func() {
-		last, err := c.sender.executeBounded(ref, &ledger.Command{Op: ledger.OpFence, Ledger: ref.ID, Epoch: epoch})
-		done(last, c.orShutdown(err))
+		found, err := c.sender.executeBounded(ref, &ledger.Command{Op: ledger.OpFence, Ledger: ref.ID, Epoch: epoch})
+		done(found, c.orShutdown(err))
 	})
 }
 
@@ -106,11 +106,11 @@ func (c *Client) Close(ref ledger.Ref, last ledger.EntryID, done func(error)) {
 // any end, which every bookie refuses with the last entry.
 func (c *Client) LastEntry(ref ledger.Ref, done func(ledger.EntryID, error)) {
 	c.queues.add(callFence, ref.Group, func() {
-		last, err := c.sender.executeBounded(ref, &ledger.Command{Op: ledger.OpClose, Ledger: ref.ID, Last: math.MaxInt64})
+		found, err := c.sender.executeBounded(ref, &ledger.Command{Op: ledger.OpClose, Ledger: ref.ID, Last: math.MaxInt64})
 		if errors.Is(err, ledger.ErrNotNext) || errors.Is(err, ledger.ErrClosed) {
 			err = nil
 		}
-		done(last, c.orShutdown(err))
+		done(found.Last, c.orShutdown(err))
 	})
 }
 

@@ -35,6 +35,14 @@ type Result struct {
 	Last   EntryID // last entry after the command; NoEntry when there is no ledger
 	Epoch  Epoch   // the ledger's epoch after the command; 0 when there is no ledger
 	Err    error   // nil, or one of this package's errors itself, never wrapped. Not nil: nothing changed
+	Bytes  int64   // as in Extent; only for a fence
+}
+
+// Extent is what a fence has found in a ledger.
+type Extent struct {
+	Last EntryID
+	// Bytes are those of the payloads up to Last. It is 0 if the bookie does not know, or is of an older build.
+	Bytes int64
 }
 
 // Change is a command's effect, for the caller's index. It is zero for retries and refusals.
@@ -143,7 +151,11 @@ func (m *Machine) apply(c *Command) (Result, Change) {
 	case OpClose:
 		change, err = st.close(c)
 	}
-	return st.result(c.Ledger, err), change
+	res := st.result(c.Ledger, err)
+	if c.Op == OpFence && err == nil && st.Summed == st.Last { // else Bytes includes entries that a close has discarded
+		res.Bytes = st.Bytes
+	}
+	return res, change
 }
 
 func (st *State) result(id ID, err error) Result {

@@ -174,8 +174,13 @@ func (cl *Client) Abandon(ref ledger.Ref) {
 }
 
 // Fence raises the epoch of ref.
-func (cl *Client) Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.EntryID, error)) {
-	cl.execute(Fence, ref, ledger.Command{Op: ledger.OpFence, Epoch: epoch}, func(res ledger.Result) { done(res.Last, res.Err) })
+func (cl *Client) Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.Extent, error)) {
+	cl.execute(Fence, ref, ledger.Command{Op: ledger.OpFence, Epoch: epoch}, func(res ledger.Result) {
+		if !cl.cluster.FencesTellSizes.Load() {
+			res.Bytes = 0
+		}
+		done(ledger.Extent{Last: res.Last, Bytes: res.Bytes}, res.Err)
+	})
 }
 
 // Close closes ref at last. It waits for a group that is down.

@@ -17,6 +17,9 @@ type Options struct {
 
 // Cluster is a set of bookies in memory.
 type Cluster struct {
+	// FencesTellSizes is false as for bookies of older builds, so that tests meet ledgers of unknown size after a crash.
+	FencesTellSizes atomic.Bool
+
 	worker      sync.WaitGroup
 	outstanding atomic.Int64 // payloads read and not released yet
 	retained    atomic.Int64 // payloads of appends still referenced

@@ -131,7 +131,7 @@ func TestFencingBetweenOwners(t *testing.T) {
 		old.Append(ref, 1, 1, payloads("b"), l)
 		old.Append(ref, 1, 2, payloads("c"), l)
 		l.expect(t, "1 to 0: <nil>")
-		young.Fence(ref, 2, func(last ledger.EntryID, err error) { l.add("fenced at %d: %v", last, err) })
+		young.Fence(ref, 2, func(found ledger.Extent, err error) { l.add("fenced at %d: %v", found.Last, err) })
 		young.Close(ref, 0, func(err error) { l.add("closed: %v", err) })
 		l.expect(t, "fenced at 0: <nil>; closed: <nil>")
 		old.Heal()
@@ -182,7 +182,7 @@ func TestLostAndDelayedAcks(t *testing.T) {
 		c.Delay(ref.Group, time.Second)
 		start := time.Now()
 		cl.Append(ref, 1, 1, payloads("b"), l)
-		cl.Fence(ref, 1, func(ledger.EntryID, error) { l.add("fenced after %v", time.Since(start)) })
+		cl.Fence(ref, 1, func(ledger.Extent, error) { l.add("fenced after %v", time.Since(start)) })
 		l.expect(t, "")
 		<-time.After(2 * time.Second) // virtual
 		l.expect(t, "1 to 1: <nil>; fenced after 1s")
@@ -258,7 +258,7 @@ func TestShutdownAndKill(t *testing.T) {
 		l.expect(t, "1 to -1: shutting down")
 		killed.Kill()
 		c.LoseAcks(b.Group, false)
-		shut.Fence(b, 2, func(_ ledger.EntryID, err error) { l.add("%v", errors.Is(err, ledger.ErrShutdown)) })
+		shut.Fence(b, 2, func(_ ledger.Extent, err error) { l.add("%v", errors.Is(err, ledger.ErrShutdown)) })
 		l.expect(t, "true")
 		if len(c.Entries(b)) != 1 || len(c.Entries(a)) != 0 {
 			t.Errorf("entries %q %q", c.Entries(a), c.Entries(b))

@@ -53,7 +53,7 @@ func (c *Tripwire) Append(ref ledger.Ref, epoch ledger.Epoch, first ledger.Entry
 	c.pass(func() { c.Client.Append(ref, epoch, first, es, w) })
 }
 
-func (c *Tripwire) Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.EntryID, error)) {
+func (c *Tripwire) Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.Extent, error)) {
 	c.pass(func() { c.Client.Fence(ref, epoch, done) })
 }
 

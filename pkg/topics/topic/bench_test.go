@@ -44,8 +44,8 @@ func (i *instant) Append(ref ledger.Ref, _ ledger.Epoch, first ledger.EntryID, e
 
 func (i *instant) Abandon(ledger.Ref) {}
 
-func (i *instant) Fence(_ ledger.Ref, _ ledger.Epoch, done func(ledger.EntryID, error)) {
-	i.calls.PostFunc(func() { done(ledger.NoEntry, nil) })
+func (i *instant) Fence(_ ledger.Ref, _ ledger.Epoch, done func(ledger.Extent, error)) {
+	i.calls.PostFunc(func() { done(ledger.Extent{Last: ledger.NoEntry}, nil) })
 }
 
 func (i *instant) Close(_ ledger.Ref, _ ledger.EntryID, done func(error)) {

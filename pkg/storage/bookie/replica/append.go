@@ -288,6 +288,7 @@ func (p *piece) appendTo(out []*bookiepb.Result, g *Replica) ([]*bookiepb.Result
 
 func fill(r *bookiepb.Result, from *ledger.Result) {
 	r.Code, r.Ledger, r.Last, r.Epoch = bookierpc.CodeOf(from.Err), uint64(from.Ledger), int64(from.Last), uint64(from.Epoch)
+	r.Bytes = from.Bytes
 	if from.Err != nil {
 		r.Message = from.Err.Error()
 	}
