@@ -11,6 +11,7 @@ DIST        ?= $(BIN)/dist
 TABLES      ?=
 RUN_DATA    ?= data/standalone
 FUZZTIME    ?= 100000x
+FOR         ?= 10m
 SIMULATIONS ?= 500
 DAMAGES     ?= 500
 # Only the command line sets WHAT: a variable of the environment must not narrow make test.
@@ -28,6 +29,7 @@ AS_BUILD    = CGO_ENABLED=0 $(QUICK)
 # With their small heaps, tests would spend up to a third of their time on collecting garbage.
 UNIT        = GOGC=400 $(AS_BUILD) $(GO) test -vet=off -timeout 20m
 RACE        = GOGC=400 GORACE=atexit_sleep_ms=0 $(QUICK) $(GO) test -vet=off -timeout 20m -race -tags invariants
+SIMULATION  = -tags invariants,synctests -count=1 ./cmd/internal/simulation
 INTEGRATION = cd integration && $(AS_BUILD) $(GO) test -vet=off -count=1
 SUBJECTS    = ./admin ./cli ./cluster ./messaging ./migration ./replication ./scale ./security ./storage ./stores ./telemetry
 RUN_BENCH   = cd integration && $(AS_BUILD) $(GO) run ./cmd/bench -bin ../$(BIN)
@@ -141,8 +143,8 @@ ifeq ($(WHAT),)
 	@echo '== Passed. make test WHAT=slow adds clusters under faults, the race detector and the tests of allocations'
 endif
 
-test.slow: build ## the parts clusters, race, bookie, allocations and gen
-	$(MAKE) -j2 -o build test.clusters test.race test.bookie test.allocations test.gen
+test.slow: build ## the parts clusters, race, simulation, bookie, allocations and gen
+	$(MAKE) -j2 -o build test.clusters test.race test.simulation test.bookie test.allocations test.gen
 
 test.gen: ## rpc/ matches the .proto files
 	$(call tool,gen) -check
@@ -155,6 +157,10 @@ test.unit: ## the unit tests, with invariants
 ALLOCATIONS := ^Test(\w*Alloc|Assert|Goroutine\b)
 test.allocations: ## the tests of allocations once more without invariants, which allocate
 	$(UNIT) -run '$(ALLOCATIONS)' $(sort $(dir $(shell grep -rlE '$(subst ^,^func ,$(ALLOCATIONS))' ./pkg)))
+
+test.simulation: ## the simulation of a cluster with its fixed seeds, and a short run with the race detector
+	$(UNIT) $(SIMULATION)
+	$(RACE) $(SIMULATION) -short
 
 test.bookie: ## clusters of bookies in one process, with invariants
 	$(UNIT) -tags invariants ./pkg/storage/bookie
@@ -210,7 +216,7 @@ lint: $(addprefix lint.,$(or $(WHAT),go console tables)) ## the linters, at pinn
 # With the tag of the unit tests, it uses their compiled packages.
 lint.go: ## golangci-lint, built from source
 	$(AS_BUILD) GOBIN=$(CURDIR)/$(BIN) $(GO) install $(GOLANGCI)
-	$(AS_BUILD) GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache $(BIN)/golangci-lint run --build-tags invariants ./...
+	$(AS_BUILD) GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache $(BIN)/golangci-lint run --build-tags invariants,synctests ./...
 	$(AS_BUILD) GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache $(BIN)/golangci-lint run ./pkg/sys/invariant
 	cd integration && $(AS_BUILD) GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache ../$(BIN)/golangci-lint run -c ../.golangci.yml ./...
 
@@ -250,9 +256,8 @@ alerts: build ## fire every alert; needs root and Prometheus; PICTURES=docs/imag
 ## Long tests
 .PHONY: simulation damage campaign otelcol
 
-simulation: ## clusters under random faults in virtual time, SIMULATIONS runs
-	$(GO) test ./pkg/storage/bookie -count=1 -timeout 120m -v -run '^TestSimulation' -bookie.sims $(SIMULATIONS)
-	$(GO) test ./pkg/storage/bookie -count=1 -v -run '^(TestTornEnds|TestOverlappingFaults)$$' -bookie.sims 3 -bookie.overlaps 2
+simulation: ## a whole cluster under faults in virtual time, with fresh seeds for the time FOR; or SEEDS=1,2; takes ARGS
+	$(UNIT) $(SIMULATION) -timeout 0 -v $(if $(SEEDS),-simulation.seeds $(SEEDS),-simulation.for $(FOR)) $(ARGS)
 
 damage: SHELL := bash
 damage: ## flip and cut the files of one of three bookies, DAMAGES times for each kind
@@ -260,6 +265,10 @@ damage: ## flip and cut the files of one of three bookies, DAMAGES times for eac
 	$(GO) test ./pkg/storage/bookie/metagroup -count=1 -run '^TestMetaLog' -v
 
 campaign: campaign.$(or $(WHAT),none) ## one of these; ARGS overrides its flags, as in ARGS='-chaos.rounds 5'
+
+campaign.storage: ## three or five bookies alone in virtual time, also with damaged files, SIMULATIONS runs
+	$(GO) test ./pkg/storage/bookie -count=1 -timeout 120m -v -run '^TestSimulation' -bookie.sims $(SIMULATIONS)
+	$(GO) test ./pkg/storage/bookie -count=1 -v -run '^(TestTornEnds|TestOverlappingFaults)$$' -bookie.sims 3 -bookie.overlaps 2
 
 campaign.race: ## all unit tests with the race detector
 	$(RACE) ./... $(ARGS)

@@ -26,8 +26,8 @@
 //
 // The folders, from the highest to the lowest. A package imports only its own folder and those below it.
 //
-//	model         a test: a broker under random clients of both protocols, beside a model of what each reader must get
-//	testkit       for tests only: brokers and bookies in memory, a disk that crashes, collectors, virtual time
+//	model         for tests only: what each reader must get, which cmd/internal/simulation checks on a cluster under faults
+//	testkit       for tests only: brokers and bookies in memory, a disk that crashes, a network with cuts, collectors, virtual time
 //	cli           the commands of geminga, which link nothing of brokers or bookies
 //	migration     the moves from a running Pulsar or Kafka
 //	frontend      the client protocols, which do not know each other: pulsar, kafka, and on HTTP admin, console, websocket,

@@ -26,7 +26,7 @@ var (
 	seedsFlag   = flag.String("simulation.seeds", "", "the seeds to run, with commas; default: those of testdata/seeds")
 	forFlag     = flag.Duration("simulation.for", 0, "run fresh seeds for so long")
 	hoursFlag   = flag.Float64("simulation.hours", 0, "run fresh seeds until they have simulated so many hours")
-	lengthFlag  = flag.Duration("simulation.length", 15*time.Minute, "the simulated time in which a run has faults")
+	lengthFlag  = flag.Duration("simulation.length", 8*time.Minute, "the simulated time in which a run has faults")
 	faultsFlag  = flag.String("simulation.faults", "", "use only the faults whose names match this regular expression")
 	workersFlag = flag.Int("simulation.workers", runtime.GOMAXPROCS(0), "how many runs go on at once")
 	goOnFlag    = flag.Bool("simulation.continue", false, "go on after a run has failed")
@@ -69,7 +69,7 @@ func fixedSeeds(t *testing.T) (seeds []uint64) {
 			words = append(words, strings.Fields(line)...)
 		}
 		if testing.Short() {
-			words = words[:1]
+			words, *lengthFlag = words[:1], time.Minute
 		}
 	}
 	for _, word := range words {

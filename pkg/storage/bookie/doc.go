@@ -1,5 +1,5 @@
 // Package bookie is the storage daemon: it holds replicas of Raft groups, serves ledgers and metadata over gRPC, and keeps
-// all ledgers in one journal. cmd/bookied runs one, and so does a standalone broker.
+// all ledgers in one journal. bookied runs one, and so does a standalone broker.
 //
 //	broker                                     other bookies
 //	  │ Append stream per group, Read, Execute       │ two lanes: calls of Raft, all groups of a pair
