@@ -29,5 +29,7 @@
 //     retries, the connection answers what it has begun and closes: a batch that was sent behind it would overtake the retry.
 //   - A broker that has lost a topic without knowing it has an old end. So whatever could reset a consumer is answered only after
 //     the ownership is confirmed.
+//   - A consumer with a rack is served by nearby*.go, so each guard of Fetch needs its counterpart there. The tests of consumers
+//     take both paths.
 //   - librdkafka before 2.11 looks for single versions, so Produce and JoinGroup are advertised from 0.
 package kafka

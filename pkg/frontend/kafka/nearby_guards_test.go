@@ -96,3 +96,14 @@ func TestAPausedPartitionKeepsItsPlaceWhenPermissionsChange(t *testing.T) {
 		expect(t, "consumers at the owner", len(stats.Subscriptions[topicstats.OutsideGroups].Consumers), 1)
 	}, guardTheSecond)
 }
+
+func TestABatchLargerThanAnAnswerPassesThroughANearbyBroker(t *testing.T) {
+	const size = 17 << 20
+	inZones(t, "ab", func(t *testing.T, z *zones) {
+		expect(t, "produce", produce(z.writer, "t", batchOf(strings.Repeat("x", size))).ErrorCode, 0)
+		for _, source := range []string{"the bookies", "the owner"} {
+			expect(t, "bytes from "+source, len(await(t, z.dial(2), 0, 6*time.Second)), len("end 1 0=")+size)
+			z.broker(2).reads.shut()
+		}
+	}, func(o *brokertest.Options) { o.MaxMessageSize = size + 1024 })
+}

@@ -55,7 +55,7 @@ type zoneBroker struct {
 // gate holds up those who pass while it is shut.
 type gate struct{ shutUntil atomic.Pointer[chan struct{}] }
 
-func (g *gate) shut() { g.shutUntil.Store(new(make(chan struct{}))) }
+func (g *gate) shut() { g.shutUntil.CompareAndSwap(nil, new(make(chan struct{}))) }
 
 func (g *gate) open() {
 	if opened := g.shutUntil.Swap(nil); opened != nil {
