@@ -36,6 +36,9 @@ func (s *groupSite) brokerSets(more ...string) []string {
 }
 
 func standaloneForGroups(t *testing.T, sets ...string) *groupSite {
+	if readsNearby(t) {
+		return siteWithANearbyBroker(t, sets)
+	}
 	s := &groupSite{t: t}
 	p, service := testkit.StartStandalone(t, s.brokerSets(sets...)...)
 	s.brokers, s.service = append(s.brokers, p), service

@@ -40,7 +40,7 @@ func (s *groupSite) createWith(topic string, configs ...string) {
 	}
 	cl := s.client()
 	defer cl.Close()
-	testkit.Must[kadm.CreateTopicResponse](s.t)(kadm.NewClient(cl).CreateTopic(s.ctx(), 1, 1, byName, topic))
+	testkit.Must[kadm.CreateTopicResponse](s.t)(kadm.NewClient(cl).CreateTopic(s.ctx(), 1, -1, byName, topic))
 }
 
 // write sends each record in a batch of its own to partition 0, and hangs up. A record is "value" or "key=value".
