@@ -103,3 +103,16 @@ func TestOtherConsumersOfTheSameNameAreSentToTheirBroker(t *testing.T) {
 		expect(t, "its next run, from the same offset", servedFor(t, z.reconnect(second), 0), time.Duration(0))
 	})
 }
+
+func TestConsumersOfTheSameNameThatLoseTheirBrokerAreAllServed(t *testing.T) {
+	inZones(t, "ab", func(t *testing.T, z *zones) {
+		first, second := z.dial(1), z.dial(1)
+		servedFor(t, first, 0)
+		servedFor(t, second, 0)
+		z.waitingNearby()
+		z.write()
+		brokertest.Elapse(15 * time.Second)
+		expect(t, "the first", outcome(t, z.reconnect(first), poll(1)), "end 2 1=1")
+		expect(t, "the second", outcome(t, z.reconnect(second), poll(1)), "end 2 1=1")
+	})
+}
