@@ -20,7 +20,7 @@ const (
 	// shortestLease is a little less than any client stays away by default while all is well.
 	shortestLease = 290 * time.Second
 	// A consumer whose nearby broker has asked for nothing for minSilence may have lost its connection there.
-	minSilence = 4 * time.Second
+	minSilence = 2 * time.Second
 
 	keepTripsFor = time.Hour // franz-go stays away for half of that
 	maxTrips     = 1 << 19
