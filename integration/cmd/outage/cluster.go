@@ -116,7 +116,8 @@ func (c *cluster) addDaemons(bookies, brokers []host) error {
 			"--members", strings.Join(members, ","))); err != nil {
 			return err
 		}
-		c.Bookies = append(c.Bookies, proc("bookie-"+rack, bookies[i], ":8000", bookied, "run", "--data", data))
+		c.Bookies = append(c.Bookies, proc("bookie-"+rack, bookies[i], ":8000", bookied, "run", "--data", data,
+			"--set", "journalMaxSizeMB=4"))
 		c.Brokers = append(c.Brokers, proc("broker-"+rack, brokers[i], ":8080", brokerd, "run",
 			"--set", "metadataStoreUrl=bookied:"+c.bookieAddresses(3181), "--set", "kafkaListeners=PLAINTEXT://:9092",
 			"--set", "defaultNumberOfNamespaceBundles=64", "--set", "loadBalancerEnabled=false")) // it would move partitions into a fault

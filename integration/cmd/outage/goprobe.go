@@ -28,7 +28,7 @@ func runGoProbe(args []string) error {
 func probeFranz(tuned bool, brokers, group string) error {
 	options := []kgo.Opt{
 		kgo.SeedBrokers(strings.Split(brokers, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.Rack("a"), kgo.ConsumerGroup(group), kgo.ConsumeTopics("in"), kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelWarn, nil)),
+		kgo.Rack("a"), kgo.ConsumerGroup(group), kgo.ConsumeTopics("in"), kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, now)),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { fmt.Println("franz-go rebalance 0") }),
 	}
 	if tuned {
@@ -50,6 +50,8 @@ func probeFranz(tuned bool, brokers, group string) error {
 		cl.PollFetches(context.Background()).EachRecord(func(r *kgo.Record) { fmt.Println("franz-go consume", r.Partition) })
 	}
 }
+
+func now() string { return time.Now().Format(time.TimeOnly + " ") }
 
 func noteProduced(r *kgo.Record, err error) {
 	if err == nil {

@@ -26,8 +26,8 @@ import (
 )
 
 type options struct {
-	bin, work, dir, fault, variants string
-	duration                        time.Duration
+	bin, work, dir, fault, variants, programs string
+	duration                                  time.Duration
 }
 
 func main() {
@@ -46,6 +46,7 @@ func main() {
 	flag.StringVar(&o.fault, "fault", "zone", "zone, owner, bookies, nearby or restart; see faults.go")
 	flag.StringVar(&o.variants, "settings", "default,tuned,kernel",
 		"with which each client runs; kernel is the defaults on a host that gives connections up early")
+	flag.StringVar(&o.programs, "programs", "java,python,go,sarama", "those whose clients run")
 	flag.DurationVar(&o.duration, "for", 5*time.Minute, "how long the fault lasts")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

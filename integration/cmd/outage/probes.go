@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"geminga/integration/internal/harness"
@@ -89,6 +90,10 @@ func (c *cluster) startProbes(ctx context.Context, p *pauses) error {
 	all, err := programs(c.opts.work)
 	if err != nil {
 		return err
+	}
+	all = slices.DeleteFunc(all, func(prog program) bool { return !slices.Contains(strings.Split(c.opts.programs, ","), prog.name) })
+	if len(all) == 0 {
+		return fmt.Errorf("there is no program %s", c.opts.programs)
 	}
 	for _, variant := range p.variants {
 		at, settings := c.clients, variant
