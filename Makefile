@@ -461,6 +461,9 @@ measure.share: build ## rate and CPU time of a share group beside Kafka's; needs
 measure.crossings: build ## how often a byte crosses zones, by the counters of the sockets; needs ss
 	$(INTEGRATION) -timeout 20m -v -run '^TestCrossings$$' ./kafka -bin ../../$(BIN) -crossings.for 20s $(BENCH)
 
+measure.outage: build ## how long the clients of both protocols pause when a zone goes silent, as root; needs Maven, Java and Python
+	cd integration && $(AS_BUILD) $(GO) run ./cmd/outage -bin ../$(BIN) -work ../$(BIN)/outage $(BENCH)
+
 measure.flood: build ## a tenant that floods three brokers at its limits, and the latency of a quiet one
 	$(INTEGRATION) -timeout 10m -v -run '^TestFlood$$' ./kafka -bin ../../$(BIN) -flood.for 30s $(BENCH)
 
