@@ -29,12 +29,17 @@ func dialerOf(p *simnet.Process) func(ctx context.Context, _, address string) (n
 	return func(ctx context.Context, _, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
-		return p.Dial(ctx, address)
+		return dialBroker(ctx, p, address)
 	}
 }
 
 func transportOf(p *simnet.Process) *http.Transport {
-	return &http.Transport{DialContext: dialerOf(p), DisableKeepAlives: true}
+	plain := func(ctx context.Context, _, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		return p.Dial(ctx, address)
+	}
+	return &http.Transport{DialContext: plain, DialTLSContext: dialerOf(p), DisableKeepAlives: true}
 }
 
 // application is a process in a zone, with the role that it has.
@@ -82,7 +87,7 @@ func (app *application) kafka(options ...kgo.Opt) *kgo.Client {
 func (app *application) pulsar() *client.Client {
 	dial := dialerOf(app.Process)
 	o := client.Options{
-		URL: "pulsar://" + strings.Join(addresses(app.shuffledBrokers(), pulsarPort), ","), Credentials: client.Token(app.token(app.role)),
+		URL: pulsarScheme() + strings.Join(addresses(app.shuffledBrokers(), pulsarPort), ","), Credentials: client.Token(app.token(app.role)),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) { return dial(ctx, "tcp", address) },
 	}
 	if *verboseFlag || app.logs {

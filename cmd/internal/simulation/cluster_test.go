@@ -63,6 +63,9 @@ func newCluster(s *run) *cluster {
 	c.jitter, c.syncTime = pick(c.actor, 0, 1, 5), pick(c.actor, 0, time.Millisecond, 5*time.Millisecond)
 	c.setDelays(c.between(300*time.Microsecond, 2*time.Millisecond))
 	c.chooseSettings()
+	if c.oneIn(4) {
+		c.secure()
+	}
 	c.newDisks()
 	return c
 }

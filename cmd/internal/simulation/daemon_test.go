@@ -29,11 +29,12 @@ const (
 
 // daemon is a broker or a bookie on its host, with the supervisor that starts it again when it ends by itself.
 type daemon struct {
-	cluster *cluster
-	zone    *zone
-	name    string
-	host    *simnet.Host
-	data    string // a bookie's directory; only the metadata group's files are on the real disk
+	cluster  *cluster
+	zone     *zone
+	name     string
+	host     *simnet.Host
+	settings []string // besides those that it shares with others
+	data     string   // a bookie's directory; only the metadata group's files are on the real disk
 
 	mu      sync.Mutex
 	disk    *simdisk.Mem
@@ -61,6 +62,9 @@ func (d *daemon) address(port int) string { return fmt.Sprint(d.host.IP(), ":", 
 func (d *daemon) webURL() string {
 	if d.isBookie() {
 		return "http://" + d.address(bookieWebPort)
+	}
+	if clientTLS != nil {
+		return "https://" + d.address(webPort)
 	}
 	return "http://" + d.address(webPort)
 }
@@ -123,7 +127,7 @@ func (d *daemon) withLatency(disk *simdisk.Mem) *simdisk.Inject {
 func (d *daemon) serve(ctx context.Context, p *process) error {
 	c := d.cluster
 	log := c.logOf(d.name, p.killed.Load)
-	own := []string{"bindAddress=" + d.host.IP(), "rack=" + d.zone.name}
+	own := append([]string{"bindAddress=" + d.host.IP(), "rack=" + d.zone.name}, d.settings...)
 	if d.isBookie() {
 		host := bookied.Host{Network: p.network, Disk: p.disk, Log: log, SharedProcess: true}
 		return bookied.Run(ctx, host, append(asFlags(own, c.bookieSettings), "--data", d.data))

@@ -10,7 +10,7 @@
 //	main_test.go       seeds, and a process for each run
 //	run_test.go        one run; actors, which note their steps and fail with a history (history_test.go)
 //	tally_test.go      the paths that runs must reach
-//	cluster_test.go    zones and settings; daemon_test.go starts, stops and kills a daemon
+//	cluster_test.go    zones and settings, in some runs with tls_test.go; daemon_test.go starts, stops and kills a daemon
 //	faults_test.go     the nemesis; conditions_test.go says what a client can expect meanwhile
 //	clients_test.go    franz-go, remote/client and the admin client; wire_test.go sends what they cannot
 //

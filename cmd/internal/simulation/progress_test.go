@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -269,5 +270,7 @@ func (c *watched) mayHaveOwnerAmong(brokers []*daemon, partition int) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	owner, err := c.rest(brokers[0], superuser).Lookup(ctx, c.stream.Name.WithPartition(partition))
-	return err != nil || slices.ContainsFunc(brokers, func(d *daemon) bool { return strings.HasSuffix(owner.BrokerURL, d.address(pulsarPort)) })
+	return err != nil || slices.ContainsFunc(brokers, func(d *daemon) bool {
+		return strings.HasSuffix(cmp.Or(owner.BrokerURLTLS, owner.BrokerURL), d.address(pulsarPort))
+	})
 }

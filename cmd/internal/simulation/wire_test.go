@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -53,7 +54,7 @@ func (app *application) connectToOwner(topic string) (*wire, error) {
 			return nil, err
 		}
 		found := answer.GetLookupTopicResponse()
-		address, authoritative = strings.TrimPrefix(found.GetBrokerServiceUrl(), "pulsar://"), found.GetAuthoritative()
+		address, authoritative = strings.TrimPrefix(cmp.Or(found.GetBrokerServiceUrlTls(), found.GetBrokerServiceUrl()), pulsarScheme()), found.GetAuthoritative()
 		if found.GetResponse() == pulsarpb.CommandLookupTopicResponse_Connect {
 			return app.connect(address)
 		}

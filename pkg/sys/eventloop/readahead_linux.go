@@ -23,7 +23,7 @@ type readAhead struct {
 func (r *readAhead) empty() bool { return r.root == nil }
 
 func (r *readAhead) read(s *tlsSocket, b []byte) (n int, err error) {
-	if r.empty() && !s.established {
+	if r.empty() && !s.established || !s.isSocket() {
 		return s.Conn.Read(b)
 	}
 	if err := r.prepare(s); err != nil {
@@ -40,6 +40,12 @@ func (r *readAhead) read(s *tlsSocket, b []byte) (n int, err error) {
 		r.drop()
 	}
 	return n, r.err
+}
+
+// isSocket is false on a network in memory, whose connections are neither read ahead nor paced.
+func (s *tlsSocket) isSocket() bool {
+	_, ok := s.Conn.(syscall.Conn)
+	return ok
 }
 
 func (r *readAhead) prepare(s *tlsSocket) (err error) {

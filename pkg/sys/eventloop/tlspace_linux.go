@@ -35,6 +35,9 @@ func (s *tlsSocket) setPaced(paced bool) {
 // awaitPace waits for input, and then for the moment at which the loops read their paced sockets. Input that is already there
 // does not wait, so the pace never limits the rate.
 func (s *tlsSocket) awaitPace() error {
+	if !s.isSocket() {
+		return nil
+	}
 	w := &s.ahead.wait
 	if err := s.ahead.prepare(s); err != nil {
 		return err
