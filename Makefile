@@ -285,8 +285,8 @@ campaign.histories: ## clusters that share object stores, under random rollbacks
 campaign.client: ## the broker's own client under random faults
 	$(GO) test ./pkg/remote/client -run '^TestRandom' -client.seeds 2000 $(ARGS)
 
-campaign.mutations: ## put faults into the code one by one: each must make a property or the model fail
-	$(call tool,mutate) $(ARGS) pkg/topics/subscription pkg/topics/topic pkg/model pkg/backups/backup
+campaign.mutations: ## put faults into the code one by one: each must make a property, the model or the simulation fail
+	$(call tool,mutate) $(ARGS) pkg/topics/subscription pkg/topics/topic pkg/model pkg/backups/backup cmd/internal/simulation
 
 campaign.journal: ## crash, flip and cut the journal, and compare it with a model
 	$(GO) test ./pkg/storage/journal -count=1 -timeout 60m -v -run 'Sweep|TestBitFlips|TestTruncatedFiles|TestRandom|Summar' -journal.sweeps 25 $(ARGS)

@@ -7,6 +7,7 @@
 //	# what breaks
 //	file ack.go
 //	run  TestRandomDispatch
+//	flags for go test in place of the number of seeds; this line is optional
 //	- lines that are in the file exactly once; indentation does not count
 //	+ lines that take their place; there may be none
 //
@@ -21,12 +22,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
 type mutation struct {
 	what, file, run string
-	from, to        []string
+	flags, from, to []string
 }
 
 func main() {
@@ -78,6 +80,8 @@ func parse(block string) (m mutation, err error) {
 			m.file = rest
 		case "run":
 			m.run = rest
+		case "flags":
+			m.flags = strings.Fields(rest)
 		case "-":
 			m.from = append(m.from, rest)
 		case "+":
@@ -151,9 +155,11 @@ func try(dir string, m mutation, seeds int) (string, error) {
 	if err := errors.Join(os.WriteFile(file, []byte(changed), 0o600), os.WriteFile(overlay, list, 0o600)); err != nil {
 		return "", err
 	}
-	cmd := exec.Command("go", "test", "-overlay", overlay, "-count=1", "-timeout=20m", "-run", "^"+m.run+"$",
-		"./"+filepath.ToSlash(dir), fmt.Sprintf("-properties.seeds=%d", seeds))
-	out, err := cmd.CombinedOutput()
+	if m.flags == nil {
+		m.flags = []string{fmt.Sprintf("-properties.seeds=%d", seeds)}
+	}
+	args := []string{"test", "-vet=off", "-overlay", overlay, "-count=1", "-timeout=20m", "-run", "^" + m.run + "$", "./" + filepath.ToSlash(dir)}
+	out, err := exec.Command("go", append(args, m.flags...)...).CombinedOutput()
 	var failed *exec.ExitError
 	switch {
 	case err == nil:
@@ -166,11 +172,15 @@ func try(dir string, m mutation, seeds int) (string, error) {
 	return complaint(string(out)), nil
 }
 
-// complaint finds the line that says most: the first error of a test, or a panic.
+// complaint finds the line that says most: the first error of a test, or a panic. It adds how long the test has run.
 func complaint(out string) string {
+	took := regexp.MustCompile(`(?m)^FAIL\s+\S+\s+(\S+s)$`).FindStringSubmatch(out)
 	for line := range strings.SplitSeq(out, "\n") {
 		line = strings.TrimSpace(line)
 		if strings.Contains(line, "_test.go:") || strings.HasPrefix(line, "panic:") {
+			if took != nil {
+				line += " (after " + took[1] + ")"
+			}
 			return line
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // The tool runs only in a campaign. This test notices at once when a change of the code takes away the lines that a fault
 // replaces.
 func TestMutationsApply(t *testing.T) {
-	for _, name := range []string{"topics/subscription", "topics/topic", "model", "backups/backup"} {
+	for _, name := range []string{"topics/subscription", "topics/topic", "model", "backups/backup", "../cmd/internal/simulation"} {
 		dir := filepath.Join("../../pkg", name)
 		text, err := os.ReadFile(filepath.Join(dir, "testdata", "mutations"))
 		if err != nil {

@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -45,6 +46,8 @@ func TestSimulation(t *testing.T) {
 		return
 	}
 	c := &campaign{t: t, began: time.Now(), fresh: *forFlag > 0 || *hoursFlag > 0}
+	c.ctx, c.stop = context.WithCancel(t.Context())
+	defer c.stop()
 	if !c.fresh {
 		c.seeds = fixedSeeds(t)
 	}
@@ -87,6 +90,8 @@ type campaign struct {
 	t     *testing.T
 	began time.Time
 	fresh bool
+	ctx   context.Context
+	stop  context.CancelFunc // ends the runs that are under way
 
 	mu           sync.Mutex
 	seeds        []uint64
@@ -99,7 +104,7 @@ func (c *campaign) next() (seed uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.failed > 0 && !*goOnFlag:
+	case c.ctx.Err() != nil:
 		return 0, false
 	case c.fresh:
 		return rand.Uint64N(1e9), time.Since(c.began) < *forFlag || c.total.Simulated.Hours() < *hoursFlag
@@ -125,18 +130,24 @@ func (c *campaign) run(seed uint64) {
 	for _, name := range []string{"simulation.length", "simulation.faults", "simulation.verbose"} {
 		args = append(args, fmt.Sprintf("-%s=%s", name, flag.Lookup(name).Value))
 	}
-	child := exec.CommandContext(c.t.Context(), os.Args[0], args...)
+	child := exec.CommandContext(c.ctx, os.Args[0], args...)
 	// One processor is faster, since a bubble has little to do at the same time.
 	child.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
 	output, err := child.CombinedOutput()
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return
+	}
 	c.runs++
 	if err != nil {
 		c.failed++
-		c.t.Errorf("seed %d fails (%v):\n%s\nThe whole log is %s. To repeat the run: make simulation SEEDS=%d",
-			seed, err, firstLines(output, 120), keepLog(dir, seed, output), seed)
+		if !*goOnFlag {
+			c.stop()
+		}
+		c.t.Errorf("seed %d fails: %s\nThe whole log is %s. To repeat the run: make simulation SEEDS=%d",
+			seed, firstLines(output, 120), keepLog(dir, seed, output), seed)
 		return
 	}
 	var one tally

@@ -134,6 +134,9 @@ func (w *team) readByPulsar(t *model.Topic, r *model.Reader) {
 		}
 		if n := w.random.IntN(len(got) + 1); n > 0 {
 			at.Next = max(at.Next, got[n-1].Number+1)
+			if w.oneIn(4) {
+				w.move(p.Name) // the acknowledgements then reach an owner that has not delivered these messages
+			}
 			confirmed := g.acknowledge(k, ids[:n], got[:n])
 			for _, record := range got[:n] {
 				w.finishedFor[finish{r, record}] = confirmed
