@@ -96,13 +96,14 @@ func handleFetch(ctx context.Context, c *fetcher, req *kmsg.FetchRequest) kmsg.R
 	return f
 }
 
-// readUntil reads the partitions until the Fetch has enough, or has waited for so long.
+// readUntil reads the partitions until the Fetch has enough, or has waited for so long. Once a permission may have been revoked, it
+// reads no more from the partitions that it has checked before: the consumer's next Fetch checks them again.
 func (f *fetched) readUntil(ctx context.Context, c *fetcher, longest time.Duration) {
 	wait := time.NewTimer(longest)
 	defer wait.Stop()
 	for {
 		f.readAll(ctx, c, cmp.Or(c.front.own.MaxFetchReading, maxFetchReading))
-		if !f.wantsMore() || !f.await(ctx, wait.C) {
+		if !f.wantsMore() || !f.await(ctx, wait.C) || len(f.partitions) > 0 && c.outdated() {
 			return
 		}
 		if f.session != nil {

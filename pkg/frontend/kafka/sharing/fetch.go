@@ -124,6 +124,8 @@ func (r *request) take(ctx context.Context, req *kmsg.ShareFetchRequest) {
 			return
 		case turn != heldBack && !r.await(ctx, f, left, turn):
 			return
+		case r.grantChanges() != r.grants: // a permission may have been revoked during the wait; the next request checks that
+			return
 		}
 	}
 }

@@ -53,6 +53,7 @@ type request struct {
 	byKey     map[Key]*Answer
 	stored    chan storedAck
 	unstored  int
+	grants    int64 // Authorizer.GrantChanges when its partitions were opened
 }
 
 type storedAck struct {
@@ -118,20 +119,25 @@ func (r *request) begin(ctx context.Context, groupID, memberID *string, epoch in
 	return nil
 }
 
+func (r *request) grantChanges() int64 {
+	changes, _ := r.Core.Catalog.Authorizer.GrantChanges()
+	return changes
+}
+
 // open gives each partition its source and its share, or an error.
 func (r *request) open(ctx context.Context) {
 	keys := make([]Key, len(r.Partitions))
 	for i, a := range r.Partitions {
 		keys[i] = a.Key
 	}
-	grants, _ := r.Core.Catalog.Authorizer.GrantChanges()
+	r.grants = r.grantChanges()
 	sources, errs := r.client.Open(ctx, keys)
 	var missing []*Answer
 	for i, a := range r.Partitions {
 		a.source, a.err = sources[i], errs[i]
 		switch {
 		case a.err != nil:
-		case a.partition != nil && a.loaded == a.source.Loaded() && a.grants == grants && !a.partition.Closed():
+		case a.partition != nil && a.loaded == a.source.Loaded() && a.grants == r.grants && !a.partition.Closed():
 		case a.fetches || a.partition != nil && !a.partition.Closed():
 			missing = append(missing, a)
 		default:
@@ -141,7 +147,7 @@ func (r *request) open(ctx context.Context) {
 	if len(missing) == 0 {
 		return
 	}
-	jobs.All(len(missing), func(i int) { missing[i].err = r.openShare(ctx, missing[i], grants) })
+	jobs.All(len(missing), func(i int) { missing[i].err = r.openShare(ctx, missing[i], r.grants) })
 	for _, a := range missing {
 		if a.err != nil {
 			r.client.Refused(fmt.Errorf("share group %.200q on %s: %w", r.session.group, a.source.Loaded().FullName, a.err))
