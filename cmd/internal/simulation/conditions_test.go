@@ -5,6 +5,7 @@ package simulation
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geminga/pkg/testkit/simnet"
@@ -25,7 +26,8 @@ type conditions struct {
 	unwell   map[*daemon]int // it is down, or its disk does not work
 	storeBad int
 
-	warning chan struct{} // closed just before the next fault
+	clientWaits atomic.Bool   // one that the rule on progress applies to
+	warning     chan struct{} // closed just before the next fault
 }
 
 func (c *conditions) change(f func()) {

@@ -96,11 +96,22 @@ func (n *nemesis) strikeFor(length time.Duration) {
 	}
 }
 
-// duration is often about as long as an election or a suspicion, and often longer than any client may be kept waiting.
-func (n *nemesis) duration() time.Duration {
-	short := n.between(3*time.Second, 15*time.Second)
-	return pick(n.actor, n.between(0, time.Second), n.between(0, 5*time.Second), short, short, n.between(15*time.Second, time.Minute),
-		n.between(longestBound, longestBound+30*time.Second))
+// letLast often ends a fault after about as long as an election or a suspicion takes. As often, it keeps the fault until the clients
+// have got over it, so that one which never does breaks the rule on progress.
+func (n *nemesis) letLast() {
+	switch kind := n.random.IntN(12); {
+	case kind < 2:
+		time.Sleep(n.between(0, time.Second))
+	case kind < 6:
+		time.Sleep(n.between(time.Second, 12*time.Second))
+	case kind < 7:
+		time.Sleep(n.between(15*time.Second, longestBound+30*time.Second))
+	default:
+		time.Sleep(n.between(12*time.Second, 20*time.Second))
+		for n.clientWaits.Load() {
+			time.Sleep(time.Second)
+		}
+	}
 }
 
 func (n *nemesis) episode() {
@@ -110,7 +121,7 @@ func (n *nemesis) episode() {
 		ends = append(ends, n.strike())
 		n.reach(reachedOverlap)
 	}
-	time.Sleep(n.duration())
+	n.letLast()
 	for _, end := range slices.Backward(ends) {
 		end()
 		time.Sleep(n.between(0, time.Second))

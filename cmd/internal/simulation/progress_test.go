@@ -205,7 +205,7 @@ func (c *consumer) received(id string, partition int, offset int64) {
 		return
 	case !m.confirmed && m.producer.last[partition] != m:
 		c.reach(reachedUnknown)
-	case c.calmFor() < 0 && time.Since(service.since) > kafkaBound:
+	case c.calmFor() < 0 && time.Since(service.since) > 30*time.Second:
 		c.reach(reachedDuringFault)
 	}
 	c.got[m] = true
@@ -229,21 +229,27 @@ func (p *progress) anybodyWaits() bool {
 }
 
 func (p *progress) checkProgress() {
+	var longest time.Duration
 	for _, c := range p.clients {
 		if service := p.serviceOf(c.zone); service.served {
 			for partition := range c.stream.Partitions {
-				c.checkPartition(partition, service)
+				longest = max(longest, c.checkPartition(partition, service))
 			}
 		}
 	}
+	p.clientWaits.Store(longest >= lookAfter)
 }
 
-func (c *watched) checkPartition(partition int, service service) {
+// lookAfter is how long a client waits before it is worth finding out whether it is excused.
+const lookAfter = 5 * time.Second
+
+// checkPartition returns how long a client has waited without an excuse.
+func (c *watched) checkPartition(partition int, service service) time.Duration {
 	c.progress.lock.Lock()
 	since, m := c.waitingSince(partition)
 	c.progress.lock.Unlock()
 	if m == nil {
-		return
+		return 0
 	}
 	waited, bound := min(time.Since(since), time.Since(service.since), time.Since(c.excused[partition])), kafkaBound
 	if strings.Contains(c.kind, "Pulsar") {
@@ -254,16 +260,17 @@ func (c *watched) checkPartition(partition int, service service) {
 		c.mu.Lock()
 		c.tally.pause(c.kind, waited)
 		c.mu.Unlock()
-	case waited < 5*time.Second:
+	case waited < lookAfter:
 	case service.storeFails || c.coordinated || c.mayHaveOwnerAmong(service.beyondReach, partition):
 		c.excused[partition] = time.Now()
 		c.reach(reachedExcused)
-		return
+		return 0
 	}
 	if waited > bound && c.serviceOf(c.zone).since.Equal(service.since) {
 		c.Fatalf("%s in zone %s has waited for %s of partition %d of %s for %v, although it reaches a healthy majority",
 			c.kind, c.zone.name, m.id, partition, c.stream.Name.Local, time.Since(since).Round(time.Second))
 	}
+	return waited
 }
 
 func (c *watched) mayHaveOwnerAmong(brokers []*daemon, partition int) bool {

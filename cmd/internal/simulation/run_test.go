@@ -87,7 +87,7 @@ func (s *run) simulateFaults(director *actor) {
 		lasting = append(lasting, newLimited(s))
 	}
 	all := slices.Clone(lasting)
-	if !director.oneIn(3) {
+	if !director.oneIn(4) {
 		all = append(all, newStreams(s), newOperator(s))
 	}
 
