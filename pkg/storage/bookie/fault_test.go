@@ -401,7 +401,6 @@ func TestReadOnlyWhenTheJournalsDiskIsNearlyFull(t *testing.T) {
 
 // It runs in real time, because a goroutine that waits for the frozen machine's lock keeps virtual time from moving.
 func TestGroupStalledReportsFailure(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, 1, func(o *Options) { o.StallTimeout = 100 * time.Millisecond })
 	g := c.nodes["a"].groups.Get(1)
 	_, _, thaw := g.FSM.Freeze() // the machine stands still

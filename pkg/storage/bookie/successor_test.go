@@ -46,8 +46,8 @@ func (c *cluster) replace(t *testing.T, o FirstStartOptions) {
 	}
 }
 
+// A first start opens a real port, so these tests run in real time. They are not parallel: bubbles would take their processor.
 func TestALostDirectoryIsReplacedTwice(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, 3, nil)
 	twin := c.emptyInPlaceOf("a")
 	twin.ListenAddress = "127.0.0.1:0"
@@ -57,7 +57,6 @@ func TestALostDirectoryIsReplacedTwice(t *testing.T) {
 }
 
 func TestTheOnlyCopyIsNotGivenUp(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, 3, func(o *Options) { o.ReplicationFactor = 1 })
 	c.stop("a")
 	c.leader(ledger.MetadataGroup)
@@ -68,7 +67,6 @@ func TestTheOnlyCopyIsNotGivenUp(t *testing.T) {
 }
 
 func TestWitnessesKeepALoneFounderFromFoundingAgain(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, 1, nil)
 	c.join("b")
 	c.join("c")
