@@ -244,7 +244,7 @@ func TestChangeThatIsNotWritten(t *testing.T) {
 		if !errors.Is(err, journal.ErrNoSpace) {
 			t.Fatalf("on a full disk: %v", err)
 		}
-		_, _ = g.Await(t.Context(), func() error { return g.Raft.VerifyLeader().Error() }) // its main loop has gone on
+		_, _ = g.Await(t.Context(), func() error { return g.Result(g.Raft.VerifyLeader()) }) // its main loop has gone on
 		if votes := g.Voters(); g.Health.OK() && len(votes) != 3 {
 			t.Errorf("it goes by the votes of %v", votes)
 		}

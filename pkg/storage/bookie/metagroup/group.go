@@ -229,7 +229,7 @@ func (g *Group) Commit(ctx context.Context, txn *metadata.Txn) (metadata.Outcome
 	var f raft.ApplyFuture // read only once it has answered
 	answered, err := g.Await(ctx, func() error {
 		defer func() { <-g.slots }()
-		f = g.Raft.Apply(b, g.Wait)
+		f = g.Apply(b, g.Wait)
 		return f.Error()
 	})
 	switch err = fault.Outcome(err); {

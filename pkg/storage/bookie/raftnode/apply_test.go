@@ -27,7 +27,11 @@ func TestQueuedProposalsEnd(t *testing.T) {
 	}
 	ended := make(chan error)
 	for range 32 {
-		for _, wait := range []func() error{n.Barrier, n.Apply(nil, 0).Error} {
+		for _, wait := range []func() error{
+			n.Barrier, n.Apply(nil, 0).Error,
+			func() error { return n.Result(r.VerifyLeader()) }, func() error { return n.Result(r.Snapshot()) },
+			func() error { return n.Result(r.RemoveServer("b", 0, 0)) },
+		} {
 			go func() { ended <- wait() }()
 			select {
 			case err := <-ended:

@@ -260,7 +260,7 @@ func (n *Node) Verify(ctx context.Context) error {
 	}
 	began := n.Transport.Followers.Calls()
 	for again := false; ; again = true {
-		answered, err := n.Await(ctx, func() error { return n.Raft.VerifyLeader().Error() })
+		answered, err := n.Await(ctx, func() error { return n.Result(n.Raft.VerifyLeader()) })
 		term, voters := n.Ready.Load(), n.Voters()
 		switch {
 		case answered && (err != nil || !n.IsReady() || n.Rank("") < 0): // a leader that removed itself may have no voters to ask
@@ -281,7 +281,10 @@ func (n *Node) Apply(command []byte, timeout time.Duration) raft.ApplyFuture {
 }
 
 // Barrier waits until all that was proposed before is applied, or the node stops.
-func (n *Node) Barrier() error { return endsWith(n.Raft.Barrier(n.Wait), n.Stop).Error() }
+func (n *Node) Barrier() error { return n.Result(n.Raft.Barrier(n.Wait)) }
+
+// Result waits for a future, or until the node stops.
+func (n *Node) Result(future raft.Future) error { return endsWith(future, n.Stop).Error() }
 
 // endsWith makes a future fail with raft.ErrRaftShutdown once stop is closed. Raft never answers the proposals that are left in
 // its queue. Its futures have a field for this, which it sets only for snapshots (TestQueuedProposalsEnd).
@@ -292,10 +295,10 @@ func endsWith[F raft.Future](future F, stop chan struct{}) F {
 	return future
 }
 
-// Await bounds a wait for a future, which raft may drop when it stops. answered says whether the error is raft's.
+// Await bounds a wait for a future. answered says whether the error is raft's.
 func (n *Node) Await(ctx context.Context, ask func() error) (answered bool, err error) {
 	done := make(chan error, 1)
-	go func() { done <- ask() }() // not waited for, see above
+	go func() { done <- ask() }() // it ends with the node at the latest, if it uses Result or Apply
 	select {
 	case err := <-done:
 		return true, err
@@ -312,7 +315,7 @@ func (n *Node) Await(ctx context.Context, ask func() error) (answered bool, err 
 func (n *Node) Transfer(ctx context.Context) {
 	if n.Leads() && len(n.Servers()) > 1 {
 		n.Transport.Hurry()
-		jobs.WaitBy(ctx, func() { _ = n.Raft.LeadershipTransfer().Error() }) // if it fails there is an election
+		jobs.WaitBy(ctx, func() { _ = n.Result(n.Raft.LeadershipTransfer()) }) // if it fails there is an election
 	}
 }
 
@@ -410,7 +413,7 @@ const NeverCampaign = 24 * time.Hour
 //	leads again, removes a    b c d     b c d                until that comes, a and c can elect a leader without b and d
 func (n *Node) Reconfigure(ctx context.Context, change func() raft.Future) error {
 	_, err := n.Await(ctx, func() error {
-		err := change().Error()
+		err := n.Result(change())
 		if errors.Is(err, journal.ErrNoSpace) {
 			n.Health.Fail(fmt.Errorf("%w: %w", fault.ErrConfigNotStored, err))
 		}

@@ -74,7 +74,7 @@ func (g *Replica) SnapshotKeeping(ctx context.Context, trailing uint64) error {
 		return err
 	}
 	done := make(chan error, 1)
-	go func() { done <- g.Raft.Snapshot().Error() }() // not waited for: raft may drop a future when it stops
+	go func() { done <- g.Result(g.Raft.Snapshot()) }()
 	var err error
 	select {
 	case err = <-done:
@@ -86,6 +86,8 @@ func (g *Replica) SnapshotKeeping(ctx context.Context, trailing uint64) error {
 	switch {
 	case errors.Is(err, raft.ErrNothingNewToSnapshot):
 		return nil
+	case errors.Is(err, raft.ErrRaftShutdown):
+		return fault.ErrStopped
 	case err != nil:
 		g.FSM.SnapshotFailed(bytes)
 		return fmt.Errorf("snapshot: %w", err)
