@@ -169,8 +169,9 @@ test.bookie: ## clusters of bookies in one process, with invariants
 # move many bytes or let days pass run only without it. campaign.race runs everything with it.
 MANY_BYTES    := EntriesOfEverySize|InPages|PackagesAreRestored|IsPrecise|InflatingHasALimit|LargestStateFits|NeedsRoom|KeepSnapshotsSmall
 MANY_BYTES    := $(MANY_BYTES)|LargeFrames|LastAnswerArrives|CostNothing|NoticesFlips|OfDamagedPages|IndexAgainstModel|NotOnTheTopicsExecutor
+MANY_BYTES    := $(MANY_BYTES)|TrialSparesClients|SubscriptionsShareTheDispatchRate|TakesNoOtherMessage|CompactionOfKafka
 MANY_DAYS     := RandomAcrossProtocols|DueForCompaction|BothHistoriesGoOn|TheScheduleAndItsRetention|TheBookiesReplace|HoldsDoNotPileUp
-MANY_DAYS     := $(MANY_DAYS)|SkipsRecordsAfterARestore|RestoredTopicIsNotDeleted|BeginTheChosenGap
+MANY_DAYS     := $(MANY_DAYS)|SkipsRecordsAfterARestore|RestoredTopicIsNotDeleted|BeginTheChosenGap|AreNoFork|AnAdoptedCluster
 MANY_BOOKIES  := TornEnds|OverlappingFaults|ClusterGrows|GrowthAmidLosses|TooLargeToGrow|FormerSoleVoter|TooSmallDisk|AddressOfALostBookie
 # Packages whose code or tests start goroutines, have locks, or use something that does.
 CONCURRENT    := ^\s*go |\.Go\(|AfterFunc|"sync|synctest|httptest\.New\w*Server|sys/(jobs|executor)"|testkit/(bubble|(broker|bookie|gateway|log|storage)test)"

@@ -138,8 +138,8 @@ func TestMoveTellsTheNextOwner(t *testing.T) {
 
 // A consumer gets nothing twice unless it is silent for half a second, or needs more than two.
 func TestMoveWaitsForAcknowledgements(t *testing.T) {
-	const messages = 10
-	for pause, again := range map[time.Duration]int{150 * time.Millisecond: 0, 450 * time.Millisecond: 6, 550 * time.Millisecond: 10} {
+	const messages, ms = 10, time.Millisecond
+	for pause, again := range map[time.Duration]int{150 * ms: 0, 450 * ms: 6, 550 * ms: 10} {
 		withFleet(t, func(t *testing.T, f *fleet) {
 			a := f.join("a", brokertest.OneBundle)
 			p, k, s := f.client(a), f.client(a), brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1}
