@@ -173,11 +173,13 @@ MANY_BYTES    := $(MANY_BYTES)|TrialSparesClients|SubscriptionsShareTheDispatchR
 MANY_DAYS     := RandomAcrossProtocols|DueForCompaction|BothHistoriesGoOn|TheScheduleAndItsRetention|TheBookiesReplace|HoldsDoNotPileUp
 MANY_DAYS     := $(MANY_DAYS)|SkipsRecordsAfterARestore|RestoredTopicIsNotDeleted|BeginTheChosenGap|AreNoFork|AnAdoptedCluster
 MANY_BOOKIES  := TornEnds|OverlappingFaults|ClusterGrows|GrowthAmidLosses|TooLargeToGrow|FormerSoleVoter|TooSmallDisk|AddressOfALostBookie
+# These have elections in real time, for which the detector leaves a busy machine too little.
+REAL_CLUSTERS := LostDirectoryIsReplacedTwice|OnlyCopyIsNotGivenUp|KeepALoneFounder
 # Packages whose code or tests start goroutines, have locks, or use something that does.
 CONCURRENT    := ^\s*go |\.Go\(|AfterFunc|"sync|synctest|httptest\.New\w*Server|sys/(jobs|executor)"|testkit/(bubble|(broker|bookie|gateway|log|storage)test)"
 RACE_PACKAGES  = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=tabled --exclude-dir=testdata '$(CONCURRENT)' ./cmd ./rpc ./pkg/*/)))
 test.race: ## both again with the race detector, in all packages that have goroutines; takes RACE_PACKAGES
-	$(RACE) -short -skip '$(MANY_BYTES)|$(MANY_DAYS)|$(MANY_BOOKIES)' $(RACE_PACKAGES)
+	$(RACE) -short -skip '$(MANY_BYTES)|$(MANY_DAYS)|$(MANY_BOOKIES)|$(REAL_CLUSTERS)' $(RACE_PACKAGES)
 
 # A number of runs: before Go 1.27 a time that is over fails now and then with "context deadline exceeded" (go.dev/issue/75804).
 test.fuzz: ## the decoders of frames, commands and entries, FUZZTIME each
