@@ -23,8 +23,8 @@ import (
 	"geminga/pkg/sys/jobs"
 )
 
-// The probes write to each partition of "out" every tick, and read "in", which this program feeds in the same way. So the pause of a
-// consumer does not include that of a slow producer.
+// The probes write to each partition of "out" every tick, and read "in", which this program feeds in the same way. So the pause
+// of a consumer does not include that of a slow producer.
 const (
 	partitions = 12
 	tick       = 500 * time.Millisecond
@@ -109,7 +109,9 @@ func (c *cluster) addDaemons(bookies, brokers []host) error {
 		proc := func(name string, at host, port string, args ...string) *harness.Proc {
 			args = append(args, "--set", "advertisedAddress="+at.addr.String(), "--set", "rack="+rack,
 				"--set", "gossipJoin="+c.bookieAddresses(7946))
-			return &harness.Proc{Name: name, Log: c.path(name + ".log"), HTTP: at.addr.String() + port, Args: slices.Concat(at.enter, args)}
+			return &harness.Proc{
+				Name: name, Log: c.path(name + ".log"), HTTP: at.addr.String() + port, Args: slices.Concat(at.enter, args),
+			}
 		}
 		data := c.path("data/" + rack)
 		if err := harness.Execute(exec.Command(bookied, "init", "--data", data, "--id", "bookie-"+rack, "--cluster-id", "outage",
@@ -120,7 +122,8 @@ func (c *cluster) addDaemons(bookies, brokers []host) error {
 			"--set", "journalMaxSizeMB=4"))
 		c.Brokers = append(c.Brokers, proc("broker-"+rack, brokers[i], ":8080", brokerd, "run",
 			"--set", "metadataStoreUrl=bookied:"+c.bookieAddresses(3181), "--set", "kafkaListeners=PLAINTEXT://:9092",
-			"--set", "defaultNumberOfNamespaceBundles=64", "--set", "loadBalancerEnabled=false")) // it would move partitions into a fault
+			"--set", "defaultNumberOfNamespaceBundles=64",
+			"--set", "loadBalancerEnabled=false")) // it would move partitions into a fault
 	}
 	return nil
 }
@@ -194,8 +197,8 @@ func (c *cluster) createTopic(ctx context.Context, admin *kadm.Client, topic str
 	return owners, err
 }
 
-// groupName returns a name whose coordinator is in the zone that the faults hit. That is the worst case, and the one broker that the
-// clients always reach otherwise.
+// groupName returns a name whose coordinator is in the zone that the faults hit. That is the worst case. The clients
+// still reach that zone when they lose the broker of their own.
 func (c *cluster) groupName(ctx context.Context, prefix string) (string, error) {
 	for i := range 100 {
 		name := fmt.Sprint(prefix, "-", i)

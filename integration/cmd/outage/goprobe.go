@@ -28,7 +28,8 @@ func runGoProbe(args []string) error {
 func probeFranz(tuned bool, brokers, group string) error {
 	options := []kgo.Opt{
 		kgo.SeedBrokers(strings.Split(brokers, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.Rack("a"), kgo.ConsumerGroup(group), kgo.ConsumeTopics("in"), kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, now)),
+		kgo.Rack("a"), kgo.ConsumerGroup(group), kgo.ConsumeTopics("in"),
+		kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, now)),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { fmt.Println("franz-go rebalance 0") }),
 	}
 	if tuned {
@@ -75,7 +76,9 @@ func probePulsar(tuned bool, url, subscription string) error {
 		}
 		go keepSending(producer, partition)
 	}
-	consumer, err := client.Subscribe(pulsar.ConsumerOptions{Topic: "in", SubscriptionName: "pulsar-" + subscription, Type: pulsar.Shared})
+	consumer, err := client.Subscribe(pulsar.ConsumerOptions{
+		Topic: "in", SubscriptionName: "pulsar-" + subscription, Type: pulsar.Shared,
+	})
 	if err != nil {
 		return err
 	}

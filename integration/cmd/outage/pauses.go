@@ -127,8 +127,8 @@ func (p *pauses) begin() {
 func (p *pauses) print(w io.Writer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	fmt.Fprint(w, "\nThe longest pause in any partition in seconds, and in brackets the sum of the pauses in one. ! marks a pause that has not ",
-		"ended.\n\n| client | settings | producer | consumer | rebalances |\n|---|---|---|---|---|\n")
+	fmt.Fprint(w, "\nThe longest pause in any partition in seconds, and in brackets the sum of the pauses in one.\n",
+		"! marks a pause that has not ended.\n\n| client | settings | producer | consumer | rebalances |\n|---|---|---|---|---|\n")
 	for _, client := range p.clients {
 		for _, variant := range p.variants {
 			of := p.progress[[2]string{client, variant}]

@@ -67,8 +67,8 @@ func (c *client) brokersToName(brokers brokerList, req *kmsg.MetadataRequest) []
 	if !c.consumes || namesNoTopic || !strings.HasPrefix(c.software, "apache-kafka-java ") {
 		return brokers.nodes
 	}
-	lately := slices.DeleteFunc(slices.Clone(brokers.offline), func(n node) bool { return n.rack == "" || n.absence > keepPlaceFor })
-	return slices.Concat(brokers.nodes, lately)
+	isLeftOut := func(n node) bool { return n.rack == "" || n.absence > keepPlaceFor }
+	return slices.Concat(brokers.nodes, slices.DeleteFunc(slices.Clone(brokers.offline), isLeftOut))
 }
 
 // namedTopic is a topic under the name that the client has used.

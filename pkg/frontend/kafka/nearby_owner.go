@@ -19,8 +19,8 @@ import (
 // This file is the owner's part in fetches from a nearby broker (KIP-392): it sends consumers to the broker in their rack, and
 // tells that broker what they get. nearby.go is the part of that broker.
 
-// relayWait is how long a request of another broker waits at the end of the log. It is less than kafkareaders counts a consumer as
-// active.
+// relayWait is how long a request of another broker waits at the end of the log. It is less than kafkareaders counts a
+// consumer as active.
 const relayWait = 10 * time.Second
 
 // redirect names the broker in the consumer's rack as the one to read a partition from, if Metadata shows it as a replica.
@@ -96,8 +96,8 @@ func (f *Frontend) serveRelay(w http.ResponseWriter, r *http.Request, who auth.I
 func (f *Frontend) OpenRelayed(ctx context.Context, broker auth.Identity, from relay.Consumer) relay.Partition {
 	p := &relayedPartition{ctx: ctx, key: fetchsession.Key{Topic: from.Topic, TopicID: from.TopicID, Index: from.Partition}}
 	p.fetcher.client = &client{
-		front: f, peer: p, remote: from.Address, accepted: time.Now(), identity: broker, clientID: from.ClientID, software: from.Software,
-		relayed: true,
+		front: f, peer: p, remote: from.Address, accepted: time.Now(), identity: broker,
+		clientID: from.ClientID, software: from.Software, relayed: true,
 	}
 	return p
 }

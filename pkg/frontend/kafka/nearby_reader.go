@@ -20,7 +20,7 @@ import (
 // what has been deleted since.
 const keepUntaken = 30 * time.Second
 
-// If the bookies or the store have not given the entries within storagePatience, the owner sends the records for avoidStorageFor.
+// If the bookies or the store give no entries within storagePatience, the owner sends the records for avoidStorageFor.
 const storagePatience, avoidStorageFor = 5 * time.Second, time.Minute
 
 var errStorageIsSlow = errors.New("the bookies or the object store have not answered in time")

@@ -88,8 +88,8 @@ type trips struct {
 
 func newTrips() *trips { return &trips{seed: maphash.MakeSeed(), byKey: map[uint64]trip{}} }
 
-// inherit returns the last trip of a connection, or of one that it may have replaced. Consumers of one key also share what is known
-// of the way from their host. But one that is still on its way says nothing about another that has just started.
+// inherit returns the last trip of a connection, or of one that it may have replaced. Consumers of one key also share what is
+// known of the way from their host. But one that is still on its way says nothing about another that has just started.
 func (ts *trips) inherit(key tripKey, conn *presence) trip {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()

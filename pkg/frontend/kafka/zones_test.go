@@ -185,7 +185,8 @@ func (z *zones) broker(id int32) *zoneBroker { return z.brokers[id-1] }
 func (z *zones) drop(id int32) {
 	b := z.broker(id)
 	b.stopRoster()
-	z.members.Set(slices.DeleteFunc(slices.Clone(z.members.Brokers()), func(m ownership.Member) bool { return m.ID == b.Self().ID })...)
+	isDropped := func(m ownership.Member) bool { return m.ID == b.Self().ID }
+	z.members.Set(slices.DeleteFunc(slices.Clone(z.members.Brokers()), isDropped)...)
 }
 
 type fromHost struct{ net.Conn }

@@ -14,6 +14,6 @@
 // partition, and has one request at a time.
 //
 // The nearby broker answers each Fetch in time, with or without records, so no timeout of the consumer ends a read that hangs.
-// Therefore each wait here has a bound: a link ends when it is silent or its owner is no longer live, and a request when it has no
-// answer.
+// Therefore each wait here has a bound: a link ends when it is silent or its owner is no longer live, and a request when it
+// has no answer.
 package relay
