@@ -48,7 +48,7 @@ type Place struct {
 
 // AddReader adds one that has never run.
 func (t *Topic) AddReader(kind ReaderKind) *Reader {
-	r := &Reader{Kind: kind, Name: fmt.Sprint(t.Name.Local, "-reader-", len(t.Readers))}
+	r := &Reader{Kind: kind, Name: fmt.Sprint(t.Name.Local, "-reader-", len(t.Readers)), Reached: map[string]int32{}}
 	for range t.Partitions {
 		r.Places = append(r.Places, &Place{Held: map[*Record]bool{}, Offset: -1, Finished: map[*Record]bool{}})
 	}

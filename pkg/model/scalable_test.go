@@ -1,7 +1,6 @@
 package model
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -12,10 +11,7 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// To the rules a segment is a partition whose index is its id. None of them knows that it is sealed or pruned, so neither may
-// take anything from a subscription.
-
-const scalableKeys, maxActiveSegments = 8, 3
+const maxActiveSegments = 3
 
 func TestRandomWithScalableTopic(t *testing.T) {
 	inEachWorld(t, 2, func(w *world) {
@@ -88,21 +84,9 @@ func (w *world) activeSegments() (active []*Partition) {
 	return active
 }
 
-// addSegments gives the model those that are new. The client routes keys, so any fixed hash will do.
 func (w *world) addSegments() {
-	t, graph := w.Scalable, w.graph()
-	for id := int64(len(t.Partitions)); id < graph.NextID; id++ {
-		s := graph.Segment(id)
-		p := &Partition{Topic: t, Index: int32(id), Name: graph.NameOf(t.Name, *s), Keys: []string{""}}
-		for key := range scalableKeys {
-			if hash := key * layout.Hashes / scalableKeys; s.Start <= hash && hash <= s.End {
-				p.Keys = append(p.Keys, fmt.Sprint("k", key))
-			}
-		}
-		t.Partitions = append(t.Partitions, p)
-		for _, r := range t.Readers {
-			r.Places = append(r.Places, &Place{Holds: true, Held: map[*Record]bool{}})
-		}
+	for _, s := range w.graph().Segments {
+		w.Scalable.SetSegment(s.ID, s.Start, s.End)
 	}
 }
 
@@ -125,7 +109,7 @@ func (w *world) splitOrMerge() {
 func (w *world) subscribeToScalable() {
 	t := w.Scalable
 	r := t.AddReader(Subscription)
-	r.Stream, r.Reached = !w.oneIn(3), map[string]int32{}
+	r.Stream = !w.oneIn(3)
 	w.note("create the subscription %s; for a stream consumer: %t", r.Name, r.Stream)
 	w.must(w.broker.Scalable.CreateSubscription(w.ctx(), t.Name, r.Name, !r.Stream))
 	for _, p := range t.Partitions {
@@ -216,7 +200,7 @@ func (w *world) readSegment(r *Reader, p *Partition, all bool) {
 	w.note("the subscription %s reads %v from %s, and acknowledges %d", r.Name, got, p.Name.Local, finished)
 	if r.Stream {
 		kind = pulsarpb.CommandAck_Cumulative
-		w.checkOrderOfKeys(r, p, got)
+		w.CheckOrderOfKeys(r, p, got)
 	}
 	for _, e := range entries {
 		c.Send(&pulsarpb.BaseCommand{
@@ -227,15 +211,5 @@ func (w *world) readSegment(r *Reader, p *Partition, all bool) {
 	if finished > 0 {
 		at.Next = max(at.Next, got[finished-1].Number+1)
 		w.receiveAll(c) // A sealed segment says that it has ended.
-	}
-}
-
-// checkOrderOfKeys relies on children having higher ids than their parents.
-func (w *world) checkOrderOfKeys(r *Reader, p *Partition, got []*Record) {
-	for _, record := range got {
-		if later := r.Reached[record.Key]; record.Key != "" && later > p.Index {
-			w.t.Fatalf("%s got %v from segment %d after that key from segment %d", r.Name, record, p.Index, later)
-		}
-		r.Reached[record.Key] = p.Index
 	}
 }

@@ -87,6 +87,9 @@ func (w *team) sendInPieces(p *model.Partition, r *model.Record, id *txn.ID, pie
 	app := w.anyApplication()
 	defer app.Kill()
 	c := app.openProducer(p.Name.String(), r.Value)
+	if c == nil {
+		return false
+	}
 	r.Stored, r.Timestamp, r.Published = time.Now(), time.Now().UnixMilli(), time.Now().UnixMilli()
 	var err error
 	for i := 0; i < pieces && err == nil; i++ {

@@ -30,7 +30,7 @@ var (
 )
 
 // messageText is in every value that streams and teams send.
-var messageText = regexp.MustCompile(`client-\d+/\d+ |(red|blue)\d{5}`)
+var messageText = regexp.MustCompile(`client-\d+/\d+ |(red|blue|green)\d{5}`)
 
 // heldLedger is one as a bookie's disk has it.
 type heldLedger struct {
@@ -80,7 +80,12 @@ func (a auditor) topics() (all []adminclient.Topic) {
 		list, err := a.client().TopicSummaries(ctx, adminclient.Filter{Fresh: true})
 		all = nil
 		for _, t := range list.Items {
-			if name := sure(naming.ParseTopicName(t.Name)); name.Tenant != "pulsar" {
+			name, scalable, bad := naming.ParseAnyName(t.Name)
+			a.must(bad)
+			if scalable {
+				name.Domain = naming.Scalable
+			}
+			if name.Tenant != "pulsar" {
 				all = append(all, adminclient.Topic{Name: name, Partitions: t.Partitions})
 			}
 		}
@@ -172,7 +177,7 @@ func (a auditor) compareTopic(ctx context.Context, t adminclient.Topic, held map
 		return err
 	}
 	var sum int64
-	for _, name := range t.Parts() {
+	for _, name := range a.partsOf(t) {
 		ledgers, compacted, size, err := a.ledgersOf(ctx, name)
 		if err != nil {
 			return err
@@ -206,7 +211,11 @@ func (a auditor) compareTopic(ctx context.Context, t adminclient.Topic, held map
 func (a auditor) deleteEverything() {
 	for _, t := range a.topics() {
 		end := a.begin("delete %s", t.Name)
-		a.administer(func(ctx context.Context, c *adminclient.Client) error { return c.DeleteTopic(ctx, t, true) }, http.StatusNotFound)
+		if t.Name.Domain == naming.Scalable {
+			a.request(http.MethodDelete, adminclient.ScalablePath(t.Name)+"?force=true", nil, http.StatusNotFound)
+		} else {
+			a.administer(func(ctx context.Context, c *adminclient.Client) error { return c.DeleteTopic(ctx, t, true) }, http.StatusNotFound)
+		}
 		end()
 	}
 	for _, b := range a.backups() {

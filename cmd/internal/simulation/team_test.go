@@ -55,13 +55,18 @@ var steps = []step{
 }
 
 func newTeam(s *run, name string) *team {
+	w := newTeamWithoutTopics(s, name)
+	w.addTopic()
+	return w
+}
+
+func newTeamWithoutTopics(s *run, name string) *team {
 	w := &team{actor: s.newActor(name), namespace: naming.NamespaceName{Tenant: name, Namespace: "apps"}}
 	w.commits, w.finishedFor, w.compacted = map[*model.Place]commit{}, map[finish]bool{}, map[*model.Topic]bool{}
 	w.Model = model.Model{Test: w.actor, OffsetsRetention: s.offsetsRetention(), FetchHold: s.fetchHold()}
 	w.createNamespace(w.namespace)
 	// Without this, a message that a Pulsar producer sends again could be stored twice. The streams do without.
 	w.request(http.MethodPost, adminclient.NamespacePath(w.namespace)+"/deduplication", true)
-	w.addTopic()
 	return w
 }
 
@@ -165,13 +170,22 @@ func (w *team) produce(p *model.Partition) {
 	}
 }
 
-func (w *team) beginTransaction(p *model.Partition) {
+// newTransaction returns nil if enough are open.
+func (w *team) newTransaction() *model.Transaction {
 	if len(w.transactions) == 2 {
-		return
+		return nil
 	}
 	w.serial++
 	txn := &model.Transaction{Name: fmt.Sprint(w.name, "-txn", w.serial)}
 	w.transactions = append(w.transactions, txn)
+	return txn
+}
+
+func (w *team) beginTransaction(p *model.Partition) {
+	txn := w.newTransaction()
+	if txn == nil {
+		return
+	}
 	if w.oneIn(2) {
 		w.beginByKafka(p.Topic, txn)
 	} else {

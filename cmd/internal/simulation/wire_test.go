@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
 	"geminga/rpc/pulsarpb"
 )
@@ -104,7 +105,7 @@ func (c *wire) next() (*pulsarpb.BaseCommand, error) {
 	return cmd, parsed.Unmarshal(cmd)
 }
 
-// openProducer returns a connection with the producer 1.
+// openProducer returns a connection with the producer 1, or nil for a segment that has been sealed.
 func (app *application) openProducer(topic, name string) (c *wire) {
 	app.retry(func(context.Context) (err error) {
 		if c != nil {
@@ -115,6 +116,10 @@ func (app *application) openProducer(topic, name string) (c *wire) {
 			_, err = c.call(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_PRODUCER.Enum(), Producer: &pulsarpb.CommandProducer{
 				Topic: &topic, ProducerId: new(uint64(1)), RequestId: c.id(), ProducerName: &name,
 			}}, nil)
+		}
+		if err != nil && app.isSealed(sure(naming.ParseTopicName(topic))) {
+			c = nil
+			return nil
 		}
 		return err
 	})
