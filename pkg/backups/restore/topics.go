@@ -41,6 +41,14 @@ func (p *planner) scalableRecord(n naming.TopicName) []byte {
 	return p.Source.Records[scalableKey(n)]
 }
 
+// createdNow makes a scalable topic a new one to the brokers and clients that still know it from before its deletion. They then
+// forget which segments were drained, and accept its epochs, which begin at this time.
+func (p *planner) createdNow(scalable []byte) []byte {
+	record := keyspace.FieldsOf(scalable)
+	record.Set("createdAt", p.Now.UnixMilli())
+	return record.Encode()
+}
+
 // findTopics sets topics and Namespaces, and refuses a scope in which the backup has nothing.
 func (p *planner) findTopics() error {
 	var all []*wholeTopic
@@ -127,7 +135,7 @@ func (p *planner) addTopics() error {
 func (p *planner) isOccupied(t *wholeTopic, s state) bool {
 	have := p.Target.Items[partitionedKey(t.to)]
 	if scalable := p.Target.Items[scalableKey(t.to)]; scalable.Version != 0 && t.to.IsPersistent() && s == absent {
-		return len(t.partitions) > 0 || !bytes.Equal(scalable.Value, p.scalableRecord(t.from))
+		return len(t.partitions) > 0 || !bytes.Equal(p.createdNow(scalable.Value), p.createdNow(p.scalableRecord(t.from)))
 	}
 	if s == absent && have.Version != 0 && p.scalableRecord(t.from) != nil {
 		return true
@@ -176,7 +184,7 @@ func (p *planner) addTopic(t *wholeTopic, s state) error {
 		p.addPartitioned(t.to, record)
 	}
 	if scalable != nil { // last, because a segment that the record has is created empty if it is not stored
-		p.Put(scalableKey(t.to), scalable)
+		p.Put(scalableKey(t.to), p.createdNow(scalable))
 	}
 	p.plan.Topics[naming.KafkaTopicID(t.from, createdAt)] = t.to
 	return nil
