@@ -20,11 +20,10 @@ var (
 	reachedShareRelease = newPath("team: a share group gets a record that it had released")
 )
 
-func (w *team) configureShareGroup(name string) {
+func (w *team) configureShareGroup(name string, configs map[string]string) {
+	configs["share.auto.offset.reset"], configs["share.isolation.level"] = "earliest", "read_committed"
 	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name}
-	for config, value := range map[string]string{
-		"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed", "share.delivery.count.limit": "1000",
-	} {
+	for config, value := range configs {
 		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: config, Value: &value})
 	}
 	w.retry(func(ctx context.Context) error {
@@ -42,7 +41,7 @@ func (w *team) configureShareGroup(name string) {
 // readByShareGroup works until it has had every record that is due. It accepts most of them, and releases the others. A record whose
 // acceptance has been confirmed must not come again.
 func (w *team) readByShareGroup(t *model.Topic, r *model.Reader) {
-	w.configureShareGroup(r.Name)
+	w.configureShareGroup(r.Name, map[string]string{"share.delivery.count.limit": "1000"})
 	var refused atomic.Bool
 	app := w.anyApplication()
 	c := app.kafka(kgo.ShareGroup(r.Name), kgo.ConsumeTopics(kafkaName(t.Name)), kgo.ShareMaxRecords(pick[int32](w.actor, 1, 500)),

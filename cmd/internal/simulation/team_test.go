@@ -28,6 +28,7 @@ type team struct {
 	commits      map[*model.Place]commit
 	finishedFor  map[finish]bool
 	compacted    map[*model.Topic]bool // by an administrator
+	workers      map[*model.Reader]*workers
 }
 
 // step is something that a team does to one of its partitions, or to the topic of that.
@@ -52,6 +53,7 @@ var steps = []step{
 	{1, (*team).deleteAndCreateAgain},
 	{1, func(w *team, _ *model.Partition) { w.takeBackup() }},
 	{1, (*team).undoDeletion},
+	{3, (*team).readByFailingWorkers},
 }
 
 func newTeam(s *run, name string) *team {
@@ -63,6 +65,7 @@ func newTeam(s *run, name string) *team {
 func newTeamWithoutTopics(s *run, name string) *team {
 	w := &team{actor: s.newActor(name), namespace: naming.NamespaceName{Tenant: name, Namespace: "apps"}}
 	w.commits, w.finishedFor, w.compacted = map[*model.Place]commit{}, map[finish]bool{}, map[*model.Topic]bool{}
+	w.workers = map[*model.Reader]*workers{}
 	w.Model = model.Model{Test: w.actor, OffsetsRetention: s.offsetsRetention(), FetchHold: s.fetchHold()}
 	w.createNamespace(w.namespace)
 	// Without this, a message that a Pulsar producer sends again could be stored twice. The streams do without.
@@ -229,6 +232,8 @@ func (w *team) readWith(t *model.Topic, r *model.Reader) {
 		w.readByKey(t, r)
 	case r.Kind == model.Subscription:
 		w.readByPulsar(t, r)
+	case r.Fails:
+		w.workers[r].finishAll(t)
 	case r.Kind == model.ShareGroup:
 		w.readByShareGroup(t, r)
 	default:
