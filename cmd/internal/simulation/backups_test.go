@@ -67,6 +67,7 @@ func (w *team) undoDeletion(p *model.Partition) {
 			}
 		}
 	}
+	delete(w.tables, t) // a topic that is restored on its own gets a new table
 	w.reach(reachedUndo)
 }
 

@@ -135,6 +135,7 @@ func (c *cluster) chooseSettings() {
 		"authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
 		"brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
 		"brokerClientAuthenticationParameters=token:" + c.token("broker"),
+		"schemaRegistryPort=8081", "tableStore=s3://tables",
 		"managedLedgerMinLedgerRolloverTimeMinutes=0", "messageExpiryCheckIntervalInMinutes=1",
 		fmt.Sprint("kafkaOffsetsRetentionMinutes=", int(c.offsetsRetention().Minutes())),
 		fmt.Sprint("kafkaFetchedRetentionMinutes=", int(c.fetchHold().Minutes())),

@@ -29,6 +29,7 @@ type team struct {
 	finishedFor  map[finish]bool
 	compacted    map[*model.Topic]bool // by an administrator
 	workers      map[*model.Reader]*workers
+	tables       map[*model.Topic]*tableFiles
 }
 
 // step is something that a team does to one of its partitions, or to the topic of that.
@@ -54,6 +55,7 @@ var steps = []step{
 	{1, func(w *team, _ *model.Partition) { w.takeBackup() }},
 	{1, (*team).undoDeletion},
 	{3, (*team).readByFailingWorkers},
+	{3, (*team).readByTable},
 }
 
 func newTeam(s *run, name string) *team {
@@ -66,6 +68,7 @@ func newTeamWithoutTopics(s *run, name string) *team {
 	w := &team{actor: s.newActor(name), namespace: naming.NamespaceName{Tenant: name, Namespace: "apps"}}
 	w.commits, w.finishedFor, w.compacted = map[*model.Place]commit{}, map[finish]bool{}, map[*model.Topic]bool{}
 	w.workers = map[*model.Reader]*workers{}
+	w.tables = map[*model.Topic]*tableFiles{}
 	w.Model = model.Model{Test: w.actor, OffsetsRetention: s.offsetsRetention(), FetchHold: s.fetchHold()}
 	w.createNamespace(w.namespace)
 	// Without this, a message that a Pulsar producer sends again could be stored twice. The streams do without.
@@ -234,6 +237,8 @@ func (w *team) readWith(t *model.Topic, r *model.Reader) {
 		w.readByPulsar(t, r)
 	case r.Fails:
 		w.workers[r].finishAll(t)
+	case r.Kind == model.Table:
+		w.writeTable(t, r)
 	case r.Kind == model.ShareGroup:
 		w.readByShareGroup(t, r)
 	default:
