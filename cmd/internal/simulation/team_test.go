@@ -128,6 +128,9 @@ func (w *team) createTopic(local string) *model.Topic {
 	}
 	if t.ByKafka {
 		w.createByKafka(t)
+		if w.oneIn(2) {
+			w.moveFromKafka(t)
+		}
 		return t
 	}
 	defer w.begin("create %s with %d partitions by Pulsar's REST API", local, len(t.Partitions))()
