@@ -16,7 +16,8 @@
 //   - A stream consumer of a scalable topic gets each key in order, across splits and merges.
 //   - A table gets each record once. It keeps its positions across crashes and restores, and a stale writer cannot commit.
 //
-// The files of the test are:
+// Both tests share the rules, and also segments.go for scalable topics, history.go for imports and codec.go for typed values. The
+// files of this package's test are:
 //
 //	steps_test.go    the random operations
 //	world_test.go    the broker, its crashes, and time

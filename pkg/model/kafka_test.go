@@ -287,5 +287,5 @@ func (w *world) appendWhole(got []Delivered, r kafkatest.Record) []Delivered {
 	if len(r.Headers) > 0 && r.Headers[0].Key == kafkabatch.UnconvertedHeader {
 		return got
 	}
-	return append(got, Delivered{string(r.Key), w.fromKafkaValue(r.Value), r.Offset})
+	return append(got, Delivered{string(r.Key), w.FromKafkaValue(r.Value), r.Offset})
 }

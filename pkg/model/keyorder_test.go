@@ -74,7 +74,7 @@ func (k *keyRun) join() {
 	c := &keyConsumer{Peer: k.dialPulsar()}
 	c.Subscribe(brokertest.Subscribing{
 		Topic: k.partition.Name.String(), Name: k.reader.Name, Id: 1, Kind: pulsarpb.CommandSubscribe_Key_Shared,
-		Schema: k.consumerSchema(),
+		Schema: k.ConsumerSchema(),
 	})
 	k.consumers = append(k.consumers, c)
 }

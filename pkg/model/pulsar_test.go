@@ -182,7 +182,7 @@ func messagesOf(entries []pulsarEntry) (messages []Delivered) {
 func (w *world) readByPulsar(t *Topic, r *Reader) {
 	for _, p := range t.Partitions {
 		at, c := r.Places[p.Index], w.dialPulsar()
-		c.Subscribe(brokertest.Subscribing{Topic: p.Name.String(), Name: r.Name, Id: 1, Schema: w.consumerSchema()})
+		c.Subscribe(brokertest.Subscribing{Topic: p.Name.String(), Name: r.Name, Id: 1, Schema: w.ConsumerSchema()})
 		if !at.Holds {
 			at.BeginHolding(p, nil)
 			w.ApplyRules()
@@ -219,7 +219,7 @@ func (w *world) receiveAll(c *brokertest.Peer) (entries []pulsarEntry) {
 		var meta entryformat.Metadata
 		w.must(errors.Join(section.Parse(payload), section.Verify(), meta.Parse(section.Metadata)))
 		if meta.Chunks <= 1 {
-			entries = append(entries, pulsarEntry{[]*pulsarpb.MessageIdData{cmd.Message.MessageId}, w.unpack(&meta, &section)})
+			entries = append(entries, pulsarEntry{[]*pulsarpb.MessageIdData{cmd.Message.MessageId}, w.Unpack(&meta, &section)})
 			continue
 		}
 		if meta.ChunkID == 0 {
@@ -229,28 +229,9 @@ func (w *world) receiveAll(c *brokertest.Peer) (entries []pulsarEntry) {
 			e.ids = append(e.ids, cmd.Message.MessageId)
 			e.messages[0].Value += string(section.Body)
 			if len(e.ids) == int(meta.Chunks) {
-				e.messages[0].Value = w.fromPulsarValue(meta.SchemaVersion, []byte(e.messages[0].Value), nil)
+				e.messages[0].Value = w.FromPulsarValue(meta.SchemaVersion, []byte(e.messages[0].Value), nil)
 				entries = append(entries, *e)
 			}
 		}
 	}
-}
-
-func (w *world) unpack(meta *entryformat.Metadata, section *entryformat.Section) (messages []Delivered) {
-	body, err := entryformat.Decompress(meta.Compression, section.Body, meta.UncompressedSize)
-	w.must(err)
-	if !meta.Batch {
-		var whole pulsarpb.MessageMetadata
-		w.must(proto.Unmarshal(section.Metadata, &whole))
-		return []Delivered{{string(meta.PartitionKey), w.fromPulsarValue(meta.SchemaVersion, body, whole.Properties), -1}}
-	}
-	for range meta.NumMessages {
-		var single pulsarpb.SingleMessageMetadata
-		start := 4 + int(binary.BigEndian.Uint32(body))
-		w.must(proto.Unmarshal(body[4:start], &single))
-		end := start + int(single.GetPayloadSize())
-		value := w.fromPulsarValue(meta.SchemaVersion, body[start:end], single.Properties)
-		messages, body = append(messages, Delivered{single.GetPartitionKey(), value, -1}), body[end:]
-	}
-	return messages
 }

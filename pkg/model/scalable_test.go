@@ -189,7 +189,7 @@ func (w *world) readSegment(r *Reader, p *Partition, all bool) {
 	}
 	at, c := r.Places[p.Index], w.dialPulsar()
 	defer hangUp(c.Conn)
-	c.Subscribe(brokertest.Subscribing{Topic: p.Name.String(), Name: r.Name, Id: 1, Latest: true, Schema: w.consumerSchema()})
+	c.Subscribe(brokertest.Subscribing{Topic: p.Name.String(), Name: r.Name, Id: 1, Latest: true, Schema: w.ConsumerSchema()})
 	entries := w.receiveAll(c)
 	w.ApplyRules()
 	got := w.Check(r, p, messagesOf(entries))

@@ -68,7 +68,7 @@ func (w *world) searchByPulsar(p *Partition, millis int64) {
 	w.note("seek %s to the publish time %d", p.Name.Local, millis)
 	c := w.dialPulsar()
 	defer hangUp(c.Conn)
-	subscribing := brokertest.Subscribing{Topic: p.Name.String(), Name: "search", Id: 1, Latest: true, Schema: w.consumerSchema()}
+	subscribing := brokertest.Subscribing{Topic: p.Name.String(), Name: "search", Id: 1, Latest: true, Schema: w.ConsumerSchema()}
 	c.Subscribe(subscribing)
 	c.Succeeds(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_SEEK.Enum(), Seek: &pulsarpb.CommandSeek{
 		ConsumerId: &subscribing.Id, RequestId: c.Id(), MessagePublishTime: new(uint64(millis)),

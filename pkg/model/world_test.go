@@ -65,6 +65,7 @@ func inEachWorld(t *testing.T, usualSeeds int, run func(*world)) {
 // world is bookies in memory, the one broker that runs on them now, and the model.
 type world struct {
 	Model
+	Codec
 	t       *testing.T
 	random  *rand.Rand
 	began   time.Time
@@ -81,9 +82,6 @@ type world struct {
 	backlogCache bool
 	nearby       nearbyReads
 
-	typed bool
-	marks [len(avroVersions)][]byte // of avroVersions
-
 	tables       map[*Topic]*tableFiles // nil until the first run of one
 	transactions []*Transaction         // those that are open
 	limitedUntil time.Time              // a rate limit may delay a fetch until then
@@ -91,7 +89,8 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
-	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now(), typed: seed%2 == 1}
+	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now()}
+	w.Codec = Codec{Test: t, Typed: seed%2 == 1}
 	w.Model = Model{Test: t, OffsetsRetention: offsetsRetention, FetchHold: fetchHold}
 	w.tables = map[*Topic]*tableFiles{}
 	w.backlogCache = seed%3 == 1
@@ -152,7 +151,7 @@ func (w *world) start(listener bool) {
 				return sparemem.Memory{Available: 1 << 30}
 			}}
 		}
-		o.Schemas.Registry.Enabled, o.Schemas.Registry.Namespace = w.typed, namespace
+		o.Schemas.Registry.Enabled, o.Schemas.Registry.Namespace = w.Typed, namespace
 		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime, o.Ledger.RetentionCheckInterval = 3, time.Nanosecond, check
 		o.Rules.DeleteInactive, o.Rules.InactiveCheck, o.Rules.SweepInterval = true, check, check
 		o.Compaction.Check, o.Compaction.KeepTombstones = check, Day

@@ -19,6 +19,7 @@
 //	streams_test.go    clients that run all the time, while operator_test.go moves their topics; progress_test.go has the rule
 //	team_test.go       short runs of applications beside pkg/model, with a file for each protocol or feature
 //	scalable_test.go   such a team with a scalable topic
+//	schemas_test.go    and one whose values have a schema that both protocols share
 //	access_test.go     grants and ACLs, at each door of doors_test.go
 //	limits_test.go     a tenant at its limits
 //	space_test.go      what stats report, and what disks and the store hold

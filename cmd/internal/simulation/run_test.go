@@ -89,6 +89,9 @@ func (s *run) simulateFaults(director *actor) {
 	if director.oneIn(3) {
 		lasting = append(lasting, newScalableTeam(s))
 	}
+	if director.oneIn(4) {
+		lasting = append(lasting, newTypedTeam(s))
+	}
 	all := slices.Clone(lasting)
 	if !director.oneIn(4) {
 		all = append(all, newStreams(s), newOperator(s))

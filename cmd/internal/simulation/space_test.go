@@ -30,7 +30,7 @@ var (
 )
 
 // messageText is in every value that streams and teams send.
-var messageText = regexp.MustCompile(`client-\d+/\d+ |(red|blue|green)\d{5}`)
+var messageText = regexp.MustCompile(`client-\d+/\d+ |(red|blue|green|amber)\d{5}`)
 
 // heldLedger is one as a bookie's disk has it.
 type heldLedger struct {

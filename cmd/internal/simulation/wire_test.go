@@ -26,6 +26,7 @@ const operationTimeout = 30 * time.Second
 type wire struct {
 	net.Conn
 	requests uint64
+	payload  []byte // of the last command that has come
 }
 
 func (app *application) connect(address string) (*wire, error) {
@@ -102,6 +103,7 @@ func (c *wire) next() (*pulsarpb.BaseCommand, error) {
 	var parsed protocol.Frame
 	cmd := new(pulsarpb.BaseCommand)
 	must(parsed.Parse(frame))
+	c.payload = parsed.Payload
 	return cmd, parsed.Unmarshal(cmd)
 }
 
