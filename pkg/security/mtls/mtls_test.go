@@ -45,7 +45,7 @@ func echo(t *testing.T, e *Endpoint) string {
 }
 
 func connect(t *testing.T, e *Endpoint, address string) net.Conn {
-	c := must(e.dial(t.Context(), address))
+	c := must(e.dial(t.Context(), nil, address))
 	t.Cleanup(func() { c.Close() })
 	c.SetDeadline(time.Now().Add(time.Minute))
 	return c
@@ -114,7 +114,7 @@ func TestNeighbouringPhasesConnect(t *testing.T) {
 			t.Errorf("phases %d and %d do not connect", i, i+1)
 		}
 	}
-	if err := phases[1].greet(t.Context(), echo(t, phases[3])); !errors.Is(err, errPeerWantsIt) {
+	if err := phases[1].greet(t.Context(), nil, echo(t, phases[3])); !errors.Is(err, errPeerWantsIt) {
 		t.Errorf("a plain connection in the last phase: %v", err)
 	}
 }
@@ -124,7 +124,7 @@ func TestBookieThatIsDown(t *testing.T) {
 	e := endpoint(t, must(certs.NewCA("ca", 0)), 0, Options{})
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	l.Close()
-	if _, err := e.dial(t.Context(), l.Addr().String()); !errors.Is(err, syscall.ECONNREFUSED) {
+	if _, err := e.dial(t.Context(), nil, l.Addr().String()); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Error(err)
 	}
 	if err := e.Diagnose(t.Context(), []string{l.Addr().String()}); err != nil {
