@@ -20,7 +20,7 @@ import (
 //
 // Pulsar consumers declare the second version, and decode like the Python client: they take the third version's HELD for PAID, which
 // has the same index in their enum. So the broker must deliver such a value as undecodable, and every other value as it is.
-var AvroVersions = [...]string{
+var AvroVersions = [...]string{ //nolint:gochecknoglobals // a table that is never written
 	`{"type":"record","name":"R","fields":[{"name":"text","type":"string"}]}`,
 	withStates(`"NEW","PAID"`),
 	withStates(`"NEW","HELD","PAID"`),

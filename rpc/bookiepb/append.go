@@ -193,23 +193,30 @@ func (r *PlainResult) unmarshal(b []byte) error {
 		}
 		b = b[n:]
 		switch {
-		case f.kind == protowire.VarintType && f.number == 1:
-			r.Code = Code(int32(f.varint))
-		case f.kind == protowire.VarintType && f.number == 2:
-			r.Ledger = f.varint
-		case f.kind == protowire.VarintType && f.number == 3:
-			r.Last = int64(f.varint)
-		case f.kind == protowire.VarintType && f.number == 4:
-			r.Epoch = f.varint
+		case f.kind == protowire.VarintType:
+			r.setVarint(f.number, f.varint)
 		case f.kind == protowire.BytesType && f.number == 5:
 			r.Leader = string(f.bytes)
 		case f.kind == protowire.BytesType && f.number == 6:
 			r.Message = string(f.bytes)
-		case f.kind == protowire.VarintType && f.number == 7:
-			r.Bytes = int64(f.varint)
 		}
 	}
 	return nil
+}
+
+func (r *PlainResult) setVarint(number protowire.Number, value uint64) {
+	switch number {
+	case 1:
+		r.Code = Code(int32(value))
+	case 2:
+		r.Ledger = value
+	case 3:
+		r.Last = int64(value)
+	case 4:
+		r.Epoch = value
+	case 7:
+		r.Bytes = int64(value)
+	}
 }
 
 // Plain returns r in the form that append streams use.

@@ -174,7 +174,8 @@ func (w *access) deleteAndCreateAgain() {
 	w.awaitQuiet()
 	w.changed = time.Now()
 	defer w.begin("delete the topic, and create it again")()
-	w.administerOnce(func(ctx context.Context, c *adminclient.Client) error { return c.DeleteTopic(ctx, w.topic, true) }, http.StatusNotFound)
+	w.administerOnce(func(ctx context.Context, c *adminclient.Client) error { return c.DeleteTopic(ctx, w.topic, true) },
+		http.StatusNotFound)
 	maps.DeleteFunc(w.rights, func(r right, _ bool) bool { return r.source == topicGrant })
 	w.createTopic()
 	w.settled = time.Now()

@@ -133,7 +133,8 @@ func (d *daemon) serve(ctx context.Context, p *process) error {
 		return bookied.Run(ctx, host, append(asFlags(own, c.bookieSettings), "--data", d.data))
 	}
 	open := func(objectstore.Address) (objectstore.Store, error) { return storeOf{p, &c.objects}, nil }
-	return brokerd.Run(ctx, brokerd.Host{Network: p.network, OpenStore: open, Log: log, SharedProcess: true}, asFlags(own, c.brokerSettings))
+	host := brokerd.Host{Network: p.network, OpenStore: open, Log: log, SharedProcess: true}
+	return brokerd.Run(ctx, host, asFlags(own, c.brokerSettings))
 }
 
 func asFlags(settings ...[]string) (flags []string) {

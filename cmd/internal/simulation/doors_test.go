@@ -41,6 +41,9 @@ func newDoor(name string, operation acl.Operation, open func(*application, namin
 	return &door{name, operation, open, newPath("access: admitted at " + name), newPath("access: refused at " + name)}
 }
 
+// browser is for administrators, so what it reads does not count as dispatched.
+var browser = newDoor("the REST route for messages", acl.Read, openBrowser)
+
 var doors = []*door{
 	newDoor("Kafka's Produce", acl.Write, openKafkaProducer),
 	newDoor("Kafka's Fetch", acl.Read, func(app *application, topic naming.TopicName) session { return openKafkaConsumer(app, topic) }),
@@ -50,7 +53,7 @@ var doors = []*door{
 	newDoor("Pulsar's producer", acl.Write, openPulsarProducer),
 	newDoor("Pulsar's reader", acl.Read, openPulsarReader),
 	newDoor("the REST producer", acl.Write, openRESTProducer),
-	newDoor("the REST route for messages", acl.Read, openBrowser),
+	browser,
 	newDoor("a WebSocket producer", acl.Write, openSocketProducer),
 	newDoor("a WebSocket reader", acl.Read, openSocketReader),
 }
@@ -59,8 +62,9 @@ var errForbidden = errors.New("403 Forbidden")
 
 func isRefusal(err error) bool {
 	status := adminclient.StatusOf(err)
-	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, errForbidden) ||
-		client.HasCode(err, pulsarpb.ServerError_AuthorizationError) || status == http.StatusForbidden || status == http.StatusUnauthorized
+	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) ||
+		errors.Is(err, errForbidden) || client.HasCode(err, pulsarpb.ServerError_AuthorizationError) ||
+		status == http.StatusForbidden || status == http.StatusUnauthorized
 }
 
 func openKafkaProducer(app *application, topic naming.TopicName) session {

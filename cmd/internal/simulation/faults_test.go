@@ -148,14 +148,15 @@ func (n *nemesis) strike() (end func()) {
 
 // moments are phrases of the steps and log lines after which something is under way for some milliseconds.
 var moments = regexp.MustCompile(
-	`ledger full|managed ledger open|ledgers trimmed|bundle |offload|compact|msg=Audit|^.{31}(produce|end |it commits|it ack|it finishes|` +
-		`run the job|delete |truncate|create |operator: )`)
+	`ledger full|managed ledger open|ledgers trimmed|bundle |offload|compact|msg=Audit|` +
+		`^.{31}(produce|end |it commits|it ack|it finishes|run the job|delete |truncate|create |operator: )`)
 
-// aim often waits for such a moment, since a fault at a random time nearly always meets a cluster that is between two things. It returns
-// the zone for the fault.
+// aim often waits for such a moment, since a fault at a random time nearly always meets a cluster that is between two things.
+// It returns the zone for the fault.
 func (n *nemesis) aim() *zone {
 	z := pick(n.actor, n.zones...)
-	skip, aims, follows, delay := n.random.IntN(6), !n.oneIn(4), n.oneIn(2), n.between(0, pick[time.Duration](n.actor, 5, 20, 80)*time.Millisecond)
+	skip, aims, follows := n.random.IntN(6), !n.oneIn(4), n.oneIn(2)
+	delay := n.between(0, pick[time.Duration](n.actor, 5, 20, 80)*time.Millisecond)
 	if aims {
 		e := n.history.await(func(e event) bool {
 			if moments.MatchString(e.text) {

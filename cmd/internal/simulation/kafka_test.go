@@ -300,7 +300,9 @@ func (w *team) startOf(t *model.Topic, r *model.Reader) []kgo.Opt {
 			offsets[p.Index] = kgo.NewOffset().At(from)
 		}
 	}
-	return []kgo.Opt{kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{name: offsets}), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())}
+	return []kgo.Opt{
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{name: offsets}), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	}
 }
 
 // commitOffsets makes one attempt. A member that has lost its session cannot commit at all.

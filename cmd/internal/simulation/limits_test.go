@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +17,7 @@ import (
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/remote/client"
+	"geminga/pkg/security/acl"
 	"geminga/pkg/sys/jobs"
 	"geminga/rpc/pulsarpb"
 )
@@ -69,51 +71,48 @@ func (w *limited) truncate() {
 	w.administerOnce(func(ctx context.Context, c *adminclient.Client) error { return c.TruncateTopic(ctx, w.topic.Name) })
 }
 
-// meetRates sends its records one at a time, because a whole batch may pass at once. A tenant may be ahead by a second's worth, and
-// a broker takes a moment to get its share.
+const limitedRate, limitedRecords = 4, 40
+
+// meetRates sends its records one at a time, because a whole batch may pass at once. The reader waits for the last of them.
 func (w *limited) meetRates() {
-	const rate, records, slack = 4, 40, 4 * time.Second
-	defer w.begin("publish and consume %d records at %d a second", records, rate)()
+	defer w.begin("publish and consume %d records at %d a second", limitedRecords, limitedRate)()
 	w.truncate()
 	began := time.Now()
-	defer w.limit(w.namespace.Tenant, policy.PublishMessages, rate)()
-	defer w.limit(w.namespace.Tenant, policy.DispatchMessages, rate)()
-	value := fmt.Sprint("row", began.UnixMilli(), "-")
-	for _, operation := range []struct {
-		doors   []func(*application, naming.TopicName) session
-		values  []int
-		reached path
-	}{
-		{[]func(*application, naming.TopicName) session{openKafkaProducer, openPulsarProducer, openRESTProducer}, numbers(records), reachedPublishRate},
-		{[]func(*application, naming.TopicName) session{doors[1].open, doors[2].open, openPulsarReader}, []int{records - 1}, reachedDispatchRate},
-	} {
-		started, door := time.Now(), w.random.IntN(len(operation.doors))
-		w.note("%s, by door %d", operation.reached, door)
-		w.retry(func(ctx context.Context) (err error) {
-			s := operation.doors[door](w.newApplication(pick(w.actor, w.zones...)), w.topic.Name)
-			defer s.close()
-			for ; len(operation.values) > 0; operation.values = operation.values[1:] {
-				if err := s.use(ctx, fmt.Sprint(value, operation.values[0])); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-		if !w.quietSince(began) {
-			continue
-		}
-		if took := time.Since(started); took < records*time.Second/rate-slack {
-			w.Fatalf("%d records take %v at a limit of %d a second", records, took, rate)
-		}
-		w.reach(operation.reached)
+	defer w.limit(w.namespace.Tenant, policy.PublishMessages, limitedRate)()
+	defer w.limit(w.namespace.Tenant, policy.DispatchMessages, limitedRate)()
+	var values []string
+	for i := range limitedRecords {
+		values = append(values, fmt.Sprint("row", began.UnixMilli(), "-", i))
+	}
+	if w.isHeldBack(acl.Write, values, began) {
+		w.reach(reachedPublishRate)
+	}
+	if w.isHeldBack(acl.Read, values[len(values)-1:], began) {
+		w.reach(reachedDispatchRate)
 	}
 }
 
-func numbers(n int) (all []int) {
-	for i := range n {
-		all = append(all, i)
+// isHeldBack passes values through any door, and fails if that is too fast. It returns false if a fault since began allows no verdict.
+func (w *limited) isHeldBack(operation acl.Operation, values []string, began time.Time) bool {
+	const slack = 4 * time.Second // a tenant may be ahead by a second's worth, and a broker takes a moment to get its share
+	door := pick(w.actor, slices.DeleteFunc(slices.Clone(doors), func(d *door) bool { return d.operation != operation || d == browser })...)
+	w.note("through %s", door.name)
+	started := time.Now()
+	w.retry(func(ctx context.Context) error {
+		s := door.open(w.newApplication(pick(w.actor, w.zones...)), w.topic.Name)
+		defer s.close()
+		for ; len(values) > 0; values = values[1:] {
+			if err := s.use(ctx, values[0]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	took, quiet := time.Since(started), w.quietSince(began)
+	if quiet && took < limitedRecords*time.Second/limitedRate-slack {
+		w.Fatalf("%d records take %v through %s, at a limit of %d a second", limitedRecords, took, door.name, limitedRate)
 	}
-	return all
+	return quiet
 }
 
 // send makes one attempt with a new client.

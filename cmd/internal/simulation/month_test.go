@@ -84,8 +84,8 @@ func (a auditor) awaitExpiry() {
 	})
 }
 
-// awaitRetention wants every topic to be empty whose retention has run out, unless a subscription or a share group may hold it. A topic
-// that an administrator has compacted keeps all newer messages for its next compaction, as the manual warns.
+// awaitRetention wants every topic to be empty whose retention has run out, unless a subscription or a share group may hold it.
+// A topic that an administrator has compacted keeps all newer messages for its next compaction, as the manual warns.
 func (a auditor) awaitRetention(w *team) {
 	for _, t := range w.Topics {
 		keeps, _ := w.Keeps(t)

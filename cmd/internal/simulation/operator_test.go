@@ -53,9 +53,9 @@ func (c *conditions) movedSince(t time.Time) bool {
 func (a *actor) move(partition naming.TopicName) {
 	ctx, c := context.Background(), a.rest(pick(a, a.brokers()...), superuser)
 	var bundle string
-	err := c.Do(ctx, http.MethodGet, "/lookup/v2/topic/persistent/"+partition.NamespaceName().String()+"/"+partition.Local+"/bundle", nil, &bundle)
-	bundlePath, reached := adminclient.NamespacePath(partition.NamespaceName())+"/"+bundle, pick(a, reachedMove, reachedMove, reachedSplit, reachedUnload)
-	to := pick(a, a.brokers()...)
+	err := c.Do(ctx, http.MethodGet, "/lookup/v2/topic/"+topicInPath(partition)+"/bundle", nil, &bundle)
+	bundlePath := adminclient.NamespacePath(partition.NamespaceName()) + "/" + bundle
+	reached, to := pick(a, reachedMove, reachedMove, reachedSplit, reachedUnload), pick(a, a.brokers()...)
 	a.note("%s: %s in %s, to %s", reached, partition.Local, bundle, to.name)
 	switch {
 	case err != nil:

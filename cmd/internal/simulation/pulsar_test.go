@@ -62,7 +62,9 @@ func (w *team) produceByPulsar(p *model.Partition) {
 }
 
 // subscribe also waits for the broker to give up an exclusive consumer whose application has been killed.
-func (w *team) subscribe(c *client.Client, r *model.Reader, p *model.Partition, kind pulsarpb.CommandSubscribe_SubType) (k *client.Consumer) {
+func (w *team) subscribe(
+	c *client.Client, r *model.Reader, p *model.Partition, kind pulsarpb.CommandSubscribe_SubType,
+) (k *client.Consumer) {
 	w.retry(func(ctx context.Context) (err error) {
 		k, err = c.Subscribe(ctx, client.ConsumerOptions{
 			Topics: []string{p.Name.String()}, Subscription: r.Name, Type: kind, Earliest: true, StopAtDamage: true,
@@ -197,7 +199,8 @@ func (w *team) readByKey(t *model.Topic, r *model.Reader) {
 func (g *reading) workInTurn(k *client.Consumer, m *client.Message) {
 	record := g.add(model.Delivered{Key: m.Key, Value: string(m.Payload), Offset: -1})
 	missing := g.missing()
-	if i := slices.IndexFunc(missing, func(r *model.Record) bool { return r.Key == record.Key && r.Number < record.Number }); i >= 0 && record.Key != "" {
+	i := slices.IndexFunc(missing, func(r *model.Record) bool { return r.Key == record.Key && r.Number < record.Number })
+	if i >= 0 && record.Key != "" {
 		g.Fatalf("in the Key_Shared subscription %s, %v overtakes %v", g.reader.Name, record, missing[i])
 	}
 	g.reader.Places[g.partition.Index].Finished[record] = true

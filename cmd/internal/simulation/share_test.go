@@ -30,7 +30,8 @@ func (w *team) configureShareGroup(name string, configs map[string]string) {
 		app := w.anyApplication()
 		c := app.kafka()
 		defer app.exit(c.Close)
-		answer, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{group}}).RequestWith(ctx, c)
+		request := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{group}}
+		answer, err := request.RequestWith(ctx, c)
 		if err != nil {
 			return err
 		}

@@ -99,8 +99,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// eachSend calls send for one partition after the other, every few seconds. It sends a burst as a fault begins, so that the fault meets
-// messages at every stage of their way.
+// eachSend calls send for one partition after the other, every few seconds. It sends a burst as a fault begins,
+// so that the fault meets messages at every stage of their way.
 func (p *producer) eachSend(ctx context.Context, send func(*message)) {
 	for i := 0; ; i++ {
 		select {

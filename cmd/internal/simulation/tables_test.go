@@ -113,7 +113,7 @@ func (w *team) assignedTable(t *model.Topic) (info adminclient.Table) {
 		if err == nil && info.State == adminclient.TableRestored {
 			w.adoptTable(t, info)
 		}
-		return fmt.Errorf("the writer is not given the table, which is %q: %v", info.State, err) //nolint:errorlint // may be nil
+		return fmt.Errorf("the writer is not given the table, which is %q: %v", info.State, err)
 	})
 	switch files := w.tables[t]; {
 	case files == nil:

@@ -134,7 +134,8 @@ func (w *team) createTopic(local string) *model.Topic {
 		return t
 	}
 	defer w.begin("create %s with %d partitions by Pulsar's REST API", local, len(t.Partitions))()
-	w.administerOnce(func(ctx context.Context, c *adminclient.Client) error { return c.CreateTopic(ctx, restTopic(t)) }, http.StatusConflict)
+	w.administerOnce(func(ctx context.Context, c *adminclient.Client) error { return c.CreateTopic(ctx, restTopic(t)) },
+		http.StatusConflict)
 	return t
 }
 
@@ -222,7 +223,8 @@ func (w *team) endTransactions() {
 func (w *team) read(p *model.Partition) {
 	t := p.Topic
 	if len(t.Readers) == 0 || len(t.Readers) < maxReaders && w.oneIn(3) {
-		r := t.AddReader(pick(w.actor, model.Subscription, model.Subscription, model.Group, model.Assigned, model.ShareGroup, model.OwnOffsets))
+		kind := pick(w.actor, model.Subscription, model.Subscription, model.Group, model.Assigned, model.ShareGroup, model.OwnOffsets)
+		r := t.AddReader(kind)
 		r.ByKey = r.Kind == model.Subscription && w.oneIn(2)
 		if r.Kind == model.ShareGroup {
 			r.Name += "-share" // a group keeps its type after its topic has been deleted

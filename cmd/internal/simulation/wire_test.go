@@ -56,7 +56,8 @@ func (app *application) connectToOwner(topic string) (*wire, error) {
 			return nil, err
 		}
 		found := answer.GetLookupTopicResponse()
-		address, authoritative = strings.TrimPrefix(cmp.Or(found.GetBrokerServiceUrlTls(), found.GetBrokerServiceUrl()), pulsarScheme()), found.GetAuthoritative()
+		address = strings.TrimPrefix(cmp.Or(found.GetBrokerServiceUrlTls(), found.GetBrokerServiceUrl()), pulsarScheme())
+		authoritative = found.GetAuthoritative()
 		if found.GetResponse() == pulsarpb.CommandLookupTopicResponse_Connect {
 			return app.connect(address)
 		}

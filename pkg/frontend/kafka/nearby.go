@@ -207,10 +207,17 @@ func (f *fetched) readNearby(c *fetcher, p *fetchedPartition) {
 		return bytes == 0 || f.bytes == 0 || f.bytes+bytes <= most && (!adds || p.bytes+bytes <= p.limit)
 	})
 	p.start, p.stable, p.end = p.nearby.ends.Start, p.nearby.ends.Stable, p.nearby.ends.End
-	switch {
-	case got == nil:
+	if got == nil {
 		f.full = f.full || !fits
-	case got.err != nil && adds: // the consumer gets its records, and meets the error with its next Fetch
+		return
+	}
+	f.takeResult(c, p, got)
+}
+
+// takeResult adds the owner's answer to a partition, or decides where the consumer goes after an error.
+func (f *fetched) takeResult(c *fetcher, p *fetchedPartition, got *nearbyResult) {
+	switch {
+	case got.err != nil && p.offset != p.wanted.Offset: // the consumer gets its records, and meets the error with its next Fetch
 		f.full = true
 		c.nearby.forget(f.keyOf(p.wanted))
 	case errors.Is(got.err, offsetlog.ErrOutOfRange): // only the owner tells a consumer that its position is lost

@@ -1,10 +1,10 @@
 package managedledger_test
 
 import (
-	"strings"
 	"encoding/binary"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
