@@ -49,11 +49,16 @@ func (s *Service) recordsOf(ctx context.Context, owner keyspace.Path) ([]record,
 }
 
 // drop deletes a record, and in the same transaction leaves a note for the writers. The note does not name the files of a
-// table in the operator's catalog.
+// table in the operator's catalog. An earlier note stays: the record has then come back with a restore, and names an older metadata
+// file, so that a writer would take the newer ones for another cluster's and keep them all.
 func (s *Service) drop(ctx context.Context, r record) error {
 	key := recordKey(r.name)
 	txn := metadata.Txn{}.If(key, r.version).Then(metadata.Delete(key))
-	if !r.isCopy() {
+	note, err := s.meta.Get(ctx, droppedKey(r.ID))
+	if err != nil {
+		return err
+	}
+	if !r.isCopy() && note.Version == 0 {
 		dropped := adminclient.DroppedTable{ID: r.ID, DroppedAt: time.Now()}
 		if r.Catalog == "" {
 			dropped.History, dropped.Location, dropped.MetadataLocation = r.History, r.Location, r.MetadataLocation
@@ -64,7 +69,7 @@ func (s *Service) drop(ctx context.Context, r record) error {
 		}
 		txn = txn.Then(metadata.Put(droppedKey(r.ID), value))
 	}
-	_, err := s.meta.Commit(ctx, txn)
+	_, err = s.meta.Commit(ctx, txn)
 	return err
 }
 

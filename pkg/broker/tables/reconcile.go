@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -80,4 +82,16 @@ func (s *Service) create(ctx context.Context, name naming.TopicName, history str
 		return none
 	}
 	return r
+}
+
+// withoutDropped removes the tables whose records a restore has brought back. The next heartbeat drops those records.
+func (s *Service) withoutDropped(tables []adminclient.Table, dropped []adminclient.DroppedTable) []adminclient.Table {
+	gone := make(map[string]bool, len(dropped))
+	s.verified.mu.Lock()
+	defer s.verified.mu.Unlock()
+	for _, d := range dropped {
+		gone[d.ID] = true
+		delete(s.verified.at, d.ID)
+	}
+	return slices.DeleteFunc(tables, func(t adminclient.Table) bool { return gone[t.ID] })
 }

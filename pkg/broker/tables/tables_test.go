@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/storetest"
 )
@@ -87,6 +88,34 @@ func TestOnlyACommitOnTheCurrentFileOfTheCurrentTableSucceeds(t *testing.T) {
 		}
 		if left := s.heartbeat("w", table.ID).Dropped; len(left) > 0 {
 			t.Errorf("still dropped: %+v", left)
+		}
+	})
+}
+
+func TestADroppedTableStaysSoWhenARestoreBringsItsRecordBack(t *testing.T) {
+	withTables(t, func(s stage) {
+		name, ctx := s.enable("t"), s.T.Context()
+		table := s.heartbeat("w").Tables[0]
+		s.heartbeat("w") // which verifies the record
+		saved := s.Cluster.Items("/tables/")[0]
+		newest := table.Location + "/metadata/1.metadata.json"
+		brokertest.Steps(t,
+			s.tables.Commit(ctx, name, adminclient.TableCommit{ID: table.ID, MetadataLocation: newest}), nil,
+			s.Broker.Services().Topics.DeleteTopic(ctx, name, true), nil)
+		brokertest.Elapse(time.Second)
+		s.enable("t")
+		s.Cluster.Transact(metadata.Txn{}.Then(metadata.Put(saved.Key, saved.Value)))
+
+		if work := s.heartbeat("w"); len(work.Tables) > 0 && work.Tables[0].ID == table.ID {
+			t.Errorf("the writer is given the dropped table: %+v", work)
+		}
+		work := s.heartbeat("w")
+		if len(work.Tables) != 1 || work.Tables[0].ID == table.ID {
+			t.Errorf("the restored topic has no new table: %+v", work.Tables)
+		}
+		brokertest.Elapse(2 * time.Minute)
+		if dropped := s.heartbeat("w").Dropped; len(dropped) != 1 || dropped[0].MetadataLocation != newest {
+			t.Errorf("the dropped tables are %+v, want one at %s", dropped, newest)
 		}
 	})
 }

@@ -86,6 +86,7 @@ func (s *Service) Heartbeat(ctx context.Context, name string, report adminclient
 		}
 	}
 	work.Dropped, err = s.readDropped(ctx)
+	work.Tables = s.withoutDropped(work.Tables, work.Dropped)
 	work.Dropped = slices.DeleteFunc(work.Dropped, func(d adminclient.DroppedTable) bool { return v.writers.ownerOf(d.ID) != name })
 	return work, err
 }
