@@ -45,7 +45,7 @@ func (m *Model) CheckOrderOfKeys(r *Reader, p *Partition, got []*Record) (follow
 		}
 		for _, earlier := range p.Topic.Partitions[:p.Index] {
 			if due := r.Due(earlier); slices.ContainsFunc(due, func(other *Record) bool { return other.Key == record.Key }) {
-				m.Test.Fatalf("%s got %v from segment %d before it finished with %v of segment %d", r.Name, record, p.Index, due, earlier.Index)
+				m.Test.Fatalf("%s got %v from segment %d before %v of segment %d", r.Name, record, p.Index, due, earlier.Index)
 			}
 		}
 		r.Reached[record.Key], followed = p.Index, followed || known && last < p.Index

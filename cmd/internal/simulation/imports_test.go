@@ -73,9 +73,10 @@ func (w *team) sendStretch(ctx context.Context, p *model.Partition, s *kafkaimpo
 	if err != nil || !found || partition.Err != nil {
 		return 0, errors.Join(fmt.Errorf("%s has no leader", p.Name.Local), err, partition.Err)
 	}
-	answer, err := (&kmsg.ProduceRequest{TransactionID: new(kafkaimport.TransactionalID), Acks: -1, Topics: []kmsg.ProduceRequestTopic{
+	request := &kmsg.ProduceRequest{TransactionID: new(kafkaimport.TransactionalID), Acks: -1, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Index, Records: s.Encode()}}},
-	}}).RequestWith(ctx, c.Broker(int(partition.Leader)))
+	}}
+	answer, err := request.RequestWith(ctx, c.Broker(int(partition.Leader)))
 	if err != nil {
 		return 0, err
 	}

@@ -32,7 +32,7 @@ var (
 	reachedScalableMoved = newPath("scalable: unload the controller and all segments")
 )
 
-// scalableTeam has one scalable topic, which the brokers may also merge and prune by themselves. So its graph can change at any time.
+// scalableTeam has one scalable topic, which the brokers may also merge and prune by themselves at any time.
 type scalableTeam struct {
 	*team
 	graph scalableapi.Metadata // the last one that it has seen
@@ -290,7 +290,9 @@ func (w *scalableTeam) readSegment(r *model.Reader, p *model.Partition, all bool
 	}
 	var k *client.Consumer
 	w.retry(func(ctx context.Context) (err error) {
-		k, err = c.Subscribe(ctx, client.ConsumerOptions{Topics: []string{p.Name.String()}, Subscription: r.Name, Type: kind, StopAtDamage: true})
+		k, err = c.Subscribe(ctx, client.ConsumerOptions{
+			Topics: []string{p.Name.String()}, Subscription: r.Name, Type: kind, StopAtDamage: true,
+		})
 		if err != nil && w.isPruned(p) {
 			return nil
 		}

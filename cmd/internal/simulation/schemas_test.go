@@ -34,8 +34,8 @@ var (
 	reachedUndecodable = newPath("schemas: a Pulsar consumer is told that it cannot decode a value")
 )
 
-// typedTeam has one topic at a time, whose values are those of model.Codec. It adds the versions through any broker, and uses each at
-// once. The topic is in the default namespace, where a subject has the topic's short name.
+// typedTeam has one topic at a time, whose values are those of model.Codec. It adds the versions through any broker, and uses each
+// at once. The topic is in the default namespace, where a subject has the topic's short name.
 type typedTeam struct {
 	*team
 	codec     model.Codec
@@ -101,7 +101,8 @@ func (w *typedTeam) replaceTopic() {
 	t := &model.Topic{Name: sure(naming.ParseTopicName(fmt.Sprint("typed", w.serial))), Retention: model.ForEver}
 	t.AddPartition()
 	defer w.begin("create %s", t.Name.Local)()
-	w.administer(func(ctx context.Context, c *adminclient.Client) error { return c.CreateTopic(ctx, restTopic(t)) }, http.StatusConflict)
+	w.administer(func(ctx context.Context, c *adminclient.Client) error { return c.CreateTopic(ctx, restTopic(t)) },
+		http.StatusConflict)
 	w.request(http.MethodPost, adminclient.TopicPath(t.Name)+"/retention", retentionPolicy(model.ForEver))
 	w.request(http.MethodPost, adminclient.TopicPath(t.Name)+"/deduplicationEnabled", true)
 	w.Topics, w.partition, w.versions = []*model.Topic{t}, t.Partitions[0], 0
@@ -121,7 +122,7 @@ func (w *typedTeam) register() {
 	w.versions++
 }
 
-// versionOf chooses one. A text that model.Codec takes for HELD has no other version, since the broker may convert it to the last.
+// versionOf chooses one. A text that stands for HELD has only the last, since the broker may convert any other to that.
 func (w *typedTeam) versionOf(r *model.Record) int {
 	last := len(model.AvroVersions) - 1
 	if model.IsHeld(last, r.Value) && w.versions > last {
@@ -178,7 +179,8 @@ func (w *typedTeam) sendByPulsar() {
 	if got := producer.SchemaVersion(); got != int64(version) {
 		w.Fatalf("the subject's version %d is the topic's version %d", version, got)
 	}
-	_, err := producer.Send(context.Background(), &client.Outgoing{Payload: model.AsAvro(version, records[0].Value), Key: records[0].Key})
+	m := &client.Outgoing{Payload: model.AsAvro(version, records[0].Value), Key: records[0].Key}
+	_, err := producer.Send(context.Background(), m)
 	w.sent(records, err)
 }
 
@@ -235,7 +237,8 @@ func (w *typedTeam) openReader(app *application) (*wire, error) {
 		return nil, err
 	}
 	_, err = c.Write(sure(protocol.AppendPayloadFrame(nil, &pulsarpb.BaseCommand{
-		Type: pulsarpb.BaseCommand_FLOW.Enum(), Flow: &pulsarpb.CommandFlow{ConsumerId: new(uint64(1)), MessagePermits: new(uint32(1e6))},
+		Type: pulsarpb.BaseCommand_FLOW.Enum(),
+		Flow: &pulsarpb.CommandFlow{ConsumerId: new(uint64(1)), MessagePermits: new(uint32(1e6))},
 	}, nil)))
 	return c, err
 }

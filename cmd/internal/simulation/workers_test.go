@@ -29,8 +29,8 @@ var (
 	reachedBystander   = newPath("workers: a record is accepted that a failing worker had held")
 )
 
-// workers are those of a share group with a dead-letter topic. They fail on some records every time, and are restarted. A fault also
-// ends deliveries, so only without one are the counts exact. In any case each record is accepted or has a letter.
+// workers are those of a share group with a dead-letter topic. They fail on some records every time, and are restarted. A fault
+// also ends deliveries, so only without one are the counts exact. In any case each record is accepted or has a letter.
 type workers struct {
 	*team
 	reader   *model.Reader
