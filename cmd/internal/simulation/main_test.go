@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -184,26 +185,36 @@ func runChild(t *testing.T) {
 	must(os.WriteFile(filepath.Join(*childFlag, tallyFile), sure(json.Marshal(&s.tally)), 0o600))
 }
 
-// watchClock ends a run whose virtual time stands still. That happens while a goroutine spins, or waits for a sync.Mutex whose holder
-// waits for the clock.
+// watchClock ends a run whose virtual time stands still. That happens while a goroutine waits for a sync.Mutex whose holder waits for
+// the clock, or while one spins. A busy machine looks like the latter, so that gets much longer.
 func watchClock(s *run) {
-	const checks = 8 // not a duration, so that a machine that was suspended fails nothing
-	for still, last := 0, int64(-1); still < checks; still++ {
+	const blockedChecks, spinningChecks = 5, 600 // not durations, so that a machine that was suspended fails nothing
+	var all, culprits []string
+	for still, blocked, last := 0, 0, int64(-1); blocked < blockedChecks && still < spinningChecks; {
 		time.Sleep(time.Second)
 		if now := s.ticks.Load(); now != last {
-			still, last = 0, now
+			still, blocked, last = 0, 0, now
+			continue
+		}
+		still++
+		stacks := make([]byte, 16<<20)
+		all = strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n")
+		culprits = slices.DeleteFunc(slices.Clone(all), func(stack string) bool { return !holdsClock(stack) })
+		blocked++
+		if len(culprits) == 0 || slices.ContainsFunc(culprits, isWorking.MatchString) {
+			blocked = 0
 		}
 	}
-	stacks := make([]byte, 64<<20)
-	fmt.Println("virtual time stands still, because of one of these goroutines:")
-	all := strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n")
-	for _, stack := range all {
-		if header, _, _ := strings.Cut(stack, "\n"); strings.Contains(header, "bubble") && !strings.Contains(header, "(durable)") {
-			fmt.Println(stack)
-		}
-	}
-	fmt.Println("\nAll goroutines:\n" + strings.Join(all, "\n\n"))
+	fmt.Printf("virtual time stands still, because of these goroutines:\n%s\n\nAll goroutines:\n%s\n",
+		strings.Join(culprits, "\n\n"), strings.Join(all, "\n\n"))
 	os.Exit(1)
+}
+
+var isWorking = regexp.MustCompile(`^.*\[(runnable|running|syscall|GC )`)
+
+func holdsClock(stack string) bool {
+	header, _, _ := strings.Cut(stack, "\n")
+	return strings.Contains(header, "bubble") && !strings.Contains(header, "(durable)")
 }
 
 func must(err error) {
