@@ -46,6 +46,13 @@ func (r *Records) all() (_ map[string]record, synced bool) {
 	return maps.Clone(r.mu.byKey), r.mu.synced
 }
 
+// Synced reports that the copy has had all records.
+func (r *Records) Synced() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.mu.synced
+}
+
 // Absences returns, by the id of each remembered broker, how long ago it has left or was first missed. That is 0 for one that is
 // alive, or has gone just now.
 func (r *Records) Absences() map[string]time.Duration {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geminga/pkg/broker"
@@ -58,7 +59,8 @@ type nodes struct {
 	own        map[string]string
 	started    time.Time
 	remembered roster.Records
-	registered chan struct{} // closed when this broker's record is known
+	synced     atomic.Bool   // byKey has had all records
+	registered chan struct{} // closed when its own record and those of the others are known
 	mu         struct {
 		sync.Mutex
 		byKey map[string]nodeRecord
@@ -72,14 +74,21 @@ func (n *nodes) setUp(core *broker.Core) {
 	n.started = time.Now()
 }
 
-// register tries until it has succeeded or ctx ends.
+// register tries until it has succeeded or ctx ends. It also waits for the records of the other brokers: an answer without them would
+// show fewer replicas, and make groups rebalance.
 func (n *nodes) register(ctx context.Context) {
-	if watch := n.core.Metadata.Watch; watch != nil {
+	watch := n.core.Metadata.Watch
+	if watch != nil {
 		watch(ctx, metadata.KafkaNodesPrefix, n.changed)
 		n.remembered.Follow(ctx, n.core.Metadata)
 	}
 	for n.store(ctx) != nil {
 		if !jobs.Receive(ctx, time.After(200*time.Millisecond)) {
+			return
+		}
+	}
+	for watch != nil && (!n.synced.Load() || !n.remembered.Synced()) {
+		if jobs.Pause(ctx, 5*time.Millisecond) != nil {
 			return
 		}
 	}
@@ -112,7 +121,7 @@ func (n *nodes) store(ctx context.Context) error {
 	return nil
 }
 
-func (n *nodes) changed(items []metadata.Item, _ bool) {
+func (n *nodes) changed(items []metadata.Item, synced bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	own := nodeKey(n.core.Options.ID)
@@ -121,6 +130,9 @@ func (n *nodes) changed(items []metadata.Item, _ bool) {
 		if item.Key != own && json.Unmarshal(item.Value, &r) == nil {
 			n.mu.byKey[item.Key] = r
 		}
+	}
+	if synced {
+		n.synced.Store(true)
 	}
 }
 

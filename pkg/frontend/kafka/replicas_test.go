@@ -1,6 +1,7 @@
 package kafka_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
 )
@@ -95,4 +97,26 @@ func TestOnlyJavasConsumersAreToldOfADeadBroker(t *testing.T) {
 		brokertest.Elapse(11 * time.Minute)
 		expect(t, "much later", named("apache-kafka-java", true, topic), "ac")
 	})
+}
+
+// A broker that has just started learns of the others from two watches, which may answer after it has registered itself.
+func TestANewBrokerNamesAllReplicasInItsFirstAnswer(t *testing.T) {
+	for _, late := range []string{metadata.RosterPrefix, metadata.KafkaNodesPrefix} {
+		inZones(t, "abc", func(t *testing.T, z *zones) {
+			z.drop(2)
+			z.start("c", []func(*brokertest.Options){func(o *brokertest.Options) {
+				watch := o.Watch
+				o.Watch = func(ctx context.Context, prefix string, items func([]metadata.Item, bool)) {
+					if prefix != late {
+						watch(ctx, prefix, items)
+						return
+					}
+					time.AfterFunc(time.Second, func() { watch(ctx, prefix, items) })
+				}
+			}})
+			first := z.replicasAt(4)
+			brokertest.Elapse(2 * time.Second)
+			expect(t, "the first answer", first, z.replicasAt(4))
+		})
+	}
 }
