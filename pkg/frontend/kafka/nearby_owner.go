@@ -51,7 +51,7 @@ func (f *fetched) redirect(ctx context.Context, c *fetcher, p *fetchedPartition)
 func (c *fetcher) stays(p *fetchedPartition, now time.Time) bool {
 	r := p.reader
 	if r.trip.conn == nil {
-		r.trip = c.front.trips.inherit(c.tripKey(r), c.presence)
+		r.trip = c.front.trips.inherit(c.tripKey(r), c.presence, p.offset)
 	}
 	if !r.trip.sentAt.IsZero() {
 		back := comeback{conn: c.presence, offset: p.offset, end: r.log.Tail().Limit(p.committed)}

@@ -81,19 +81,32 @@ type tripKey struct{ partition, host, clientID string }
 type trips struct {
 	seed maphash.Seed // a client id may have 32 KiB
 
-	mu      sync.Mutex
-	byKey   map[uint64]trip
-	pruneAt int
+	mu    sync.Mutex
+	byKey map[uint64]trip
+	// onTheirWay has the first trip from each offset that has not arrived, since other consumers of its key replace the last trip.
+	onTheirWay map[tripStart]trip
+	pruneAt    int
 }
 
-func newTrips() *trips { return &trips{seed: maphash.MakeSeed(), byKey: map[uint64]trip{}} }
+type tripStart struct {
+	key    uint64
+	offset int64
+}
+
+func newTrips() *trips {
+	return &trips{seed: maphash.MakeSeed(), byKey: map[uint64]trip{}, onTheirWay: map[tripStart]trip{}}
+}
 
 // inherit returns the last trip of a connection, or of one that it may have replaced. Consumers of one key also share what is
 // known of the way from their host. But one that is still on its way says nothing about another that has just started.
-func (ts *trips) inherit(key tripKey, conn *presence) trip {
+func (ts *trips) inherit(key tripKey, conn *presence, offset int64) trip {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	t, ok := ts.byKey[maphash.Comparable(ts.seed, key)]
+	hash := maphash.Comparable(ts.seed, key)
+	if own, ok := ts.onTheirWay[tripStart{hash, offset}]; ok && (own.conn == conn || own.conn.gone.Load()) {
+		return own
+	}
+	t, ok := ts.byKey[hash]
 	if onItsWay := !t.sentAt.IsZero() && !t.arrived; ok && (!onItsWay || t.conn == conn || t.conn.gone.Load()) {
 		return t
 	}
@@ -103,13 +116,22 @@ func (ts *trips) inherit(key tripKey, conn *presence) trip {
 func (ts *trips) put(key tripKey, t trip, now time.Time) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	if len(ts.byKey) >= ts.pruneAt {
+	if len(ts.byKey)+len(ts.onTheirWay) >= ts.pruneAt {
+		maps.DeleteFunc(ts.onTheirWay, func(_ tripStart, old trip) bool {
+			return len(ts.onTheirWay) > maxTrips || now.Sub(old.sentAt) > keepTripsFor
+		})
 		maps.DeleteFunc(ts.byKey, func(_ uint64, old trip) bool {
 			return len(ts.byKey) > maxTrips || now.Sub(old.sentAt) > keepTripsFor && now.After(old.stayUntil)
 		})
-		ts.pruneAt = 2*len(ts.byKey) + 1
+		ts.pruneAt = 2*(len(ts.byKey)+len(ts.onTheirWay)) + 1
 	}
-	ts.byKey[maphash.Comparable(ts.seed, key)] = t
+	start := tripStart{maphash.Comparable(ts.seed, key), t.offset}
+	ts.byKey[start.key] = t
+	if _, earlier := ts.onTheirWay[start]; t.sentAt.IsZero() {
+		delete(ts.onTheirWay, start)
+	} else if !earlier {
+		ts.onTheirWay[start] = t
+	}
 }
 
 // noteArrival notes the first request of a nearby broker for a consumer.
@@ -117,6 +139,7 @@ func (ts *trips) noteArrival(key tripKey, offset int64) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	hash := maphash.Comparable(ts.seed, key)
+	delete(ts.onTheirWay, tripStart{hash, offset})
 	if t, ok := ts.byKey[hash]; ok && t.offset == offset {
 		t.arrived = true
 		ts.byKey[hash] = t

@@ -116,3 +116,16 @@ func TestConsumersOfTheSameNameThatLoseTheirBrokerAreAllServed(t *testing.T) {
 		expect(t, "the second", outcome(t, z.reconnect(second), poll(1)), "end 2 1=1")
 	})
 }
+
+func TestAConsumerIsServedAlthoughAnotherOfItsNameWasSentAwaySince(t *testing.T) {
+	inZones(t, "ab", func(t *testing.T, z *zones) {
+		z.write()
+		first, second := z.dial(1), z.dial(1)
+		servedFor(t, first, 1)
+		z.write()
+		brokertest.Elapse(30 * time.Second)
+		servedFor(t, second, 0)
+		brokertest.Elapse(30 * time.Second)
+		expect(t, "the first", outcome(t, z.reconnect(first), poll(1)), "end 2 1=1")
+	})
+}
