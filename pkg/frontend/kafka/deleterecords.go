@@ -36,6 +36,7 @@ func handleDeleteRecords(ctx context.Context, c *client, req *kmsg.DeleteRecords
 			resource := c.front.partitionResource(keys[i].topic.name, keys[i].index)
 			audit.NoteChange(ctx, audit.Change{Resource: resource, Old: strconv.FormatInt(old, 10)})
 			start, err = p.deleteRecords(ctx, offsets[i])
+			c.front.trims.tell(p.loaded.FullName)
 		}
 		if err != nil {
 			start = -1

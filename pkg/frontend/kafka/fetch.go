@@ -47,6 +47,7 @@ type fetched struct {
 	redirected   bool // a partition is to be read from another broker
 
 	excerpts *relay.Excerpts // nil unless another broker asks, and reads the entries itself; see relayedPartition
+	endsWait <-chan struct{} // nil unless another broker asks
 
 	waitedForStore time.Duration
 }

@@ -40,6 +40,7 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 	case <-restingWoken:
 		more = true
 	case <-over:
+	case <-f.endsWait:
 	case <-ctx.Done():
 	}
 	for i := range f.partitions {

@@ -34,6 +34,7 @@ type Frontend struct {
 	shares       *sharing.Service
 	relay        *relay.Client // nil without Options.Peers
 	trips        *trips
+	trims        trimWatchers
 	leaderRacks  leaderRacks
 	recentTopics recentTopics
 	ids          knownIDs

@@ -30,23 +30,33 @@ type nearbyPartitions struct {
 type nearbyFailures struct {
 	owner int32
 	count int
+	sent  bool // the last of them has sent the consumer to the owner by name
 }
 
 // maxNearbyFailures is how many reads fail before the consumer is sent to the owner by name. The first ones answer
 // NOT_LEADER_OR_FOLLOWER, since the owner is most likely gone. But some clients then ask here again, unless the leader has changed.
 const maxNearbyFailures = 4
 
-// keepsFailing counts a failed read.
-func (n *nearbyPartitions) keepsFailing(key partitionKey, owner int32) bool {
+// sendsToOwner counts a failed read, and reports whether the answer names the owner instead of an error.
+//
+// Only the owner tells a consumer that its position is lost, and clients believe that only from the broker that they take for the
+// leader. One that comes back has therefore missed a move of the partition, and needs an error to look the leader up.
+func (n *nearbyPartitions) sendsToOwner(key partitionKey, owner int32, cause error) bool {
 	if n.failed == nil || len(n.failed) > maxReaders {
 		n.failed = map[partitionKey]nearbyFailures{}
 	}
-	now := nearbyFailures{owner, 1}
-	if before := n.failed[key]; before.owner == owner {
-		now.count += before.count
+	failures := n.failed[key]
+	if failures.owner != owner {
+		failures = nearbyFailures{owner: owner}
 	}
-	n.failed[key] = now
-	return now.count >= maxNearbyFailures
+	failures.count++
+	if errors.Is(cause, offsetlog.ErrOutOfRange) {
+		failures.sent = !failures.sent
+	} else {
+		failures.sent = failures.count >= maxNearbyFailures
+	}
+	n.failed[key] = failures
+	return failures.sent
 }
 
 // known returns the reader of a partition that the connection reads through this broker already, or nil. It is nil too if the
@@ -110,7 +120,7 @@ func (f *fetched) openNearby(ctx context.Context, c *fetcher, elsewhere []*fetch
 	for i, p := range elsewhere {
 		key, r := f.keyOf(p.wanted), found[i]
 		switch {
-		case r == nil, refusals[i] != nil && !c.nearby.keepsFailing(key, r.owner.id):
+		case r == nil, refusals[i] != nil && !c.nearby.sendsToOwner(key, r.owner.id, refusals[i]):
 			c.nearby.forget(key)
 		case refusals[i] != nil, c.nearby.isAnotherTopic(key, r.topicID) && p.offset > 0: // see partitionReader.inDeletedTopic
 			c.nearby.forget(key)
@@ -176,7 +186,7 @@ func (f *fetched) nearbyRequest(p *fetchedPartition) relay.Request {
 }
 
 // askOwners begins the reads that do not wait for records, and gives them some time. So a consumer learns the ends of a partition
-// with its first Fetch, and one that waits for nothing gets what the owner has.
+// with its first Fetch and after a break, and one that waits for nothing gets what the owner has.
 func (f *fetched) askOwners(ctx context.Context, patience time.Duration) {
 	var reads []<-chan struct{}
 	for i := range f.partitions {
@@ -206,7 +216,8 @@ func (f *fetched) readNearby(c *fetcher, p *fetchedPartition) {
 	got, fits := p.nearby.take(f.nearbyRequest(p), !f.waitsForNothing(), func(bytes int) bool {
 		return bytes == 0 || f.bytes == 0 || f.bytes+bytes <= most && (!adds || p.bytes+bytes <= p.limit)
 	})
-	p.start, p.stable, p.end = p.nearby.ends.Start, p.nearby.ends.Stable, p.nearby.ends.End
+	ends := p.nearby.ends()
+	p.start, p.stable, p.end = ends.Start, ends.Stable, ends.End
 	if got == nil {
 		f.full = f.full || !fits
 		return
@@ -220,9 +231,7 @@ func (f *fetched) takeResult(c *fetcher, p *fetchedPartition, got *nearbyResult)
 	case got.err != nil && p.offset != p.wanted.Offset: // the consumer gets its records, and meets the error with its next Fetch
 		f.full = true
 		c.nearby.forget(f.keyOf(p.wanted))
-	case errors.Is(got.err, offsetlog.ErrOutOfRange): // only the owner tells a consumer that its position is lost
-		f.sendTo(p, p.nearby.owner.id)
-	case got.err != nil && c.nearby.keepsFailing(f.keyOf(p.wanted), p.nearby.owner.id):
+	case got.err != nil && c.nearby.sendsToOwner(f.keyOf(p.wanted), p.nearby.owner.id, got.err):
 		f.sendTo(p, p.nearby.owner.id)
 	case got.err != nil: // the consumer looks the leader up, and learns the cause there
 		p.err, f.failed = ownership.ErrNotOwner, true

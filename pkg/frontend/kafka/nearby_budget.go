@@ -24,9 +24,13 @@ func newNearbyBudget() *nearbyBudget {
 	return &nearbyBudget{bytes: semaphore.NewWeighted(maxFetch), ready: map[*nearbyStream]int{}}
 }
 
-// reserve waits for room. A result that is larger than the budget takes all of it.
-func (b *nearbyBudget) reserve(ctx context.Context, bytes int) (reserved int64, _ error) {
+// reserve waits for room, and calls lacksRoom before it does. A result that is larger than the budget takes all of it.
+func (b *nearbyBudget) reserve(ctx context.Context, bytes int, lacksRoom func()) (reserved int64, _ error) {
 	reserved = int64(min(bytes, maxFetch))
+	if b.bytes.TryAcquire(reserved) {
+		return reserved, nil
+	}
+	lacksRoom()
 	if err := b.bytes.Acquire(ctx, reserved); err != nil {
 		return 0, err
 	}

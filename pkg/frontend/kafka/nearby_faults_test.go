@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/broker/ownership"
 	"geminga/pkg/observe/traffic"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
@@ -123,4 +124,23 @@ func TestRecordsThatTheOwnerHasToSendCountOnce(t *testing.T) {
 		brokertest.Steps(t, err, nil)
 		expect(t, "messages in the stats", stats.MsgOutCounter, 31)
 	}, onePerSecond)
+}
+
+type unsettledMembers struct{ ownership.Members }
+
+func (unsettledMembers) Settled() bool { return false }
+
+// Owners send their consumers to a broker as soon as gossip shows it, which is seconds before it opens topics of its own.
+func TestABrokerThatHasJustStartedServesNearbyConsumersAtOnce(t *testing.T) {
+	inZones(t, "ab", func(t *testing.T, z *zones) {
+		z.write()
+		expect(t, "at the owner", outcome(t, z.dial(1), poll(0)), "go to 2")
+		began := time.Now()
+		expect(t, "nearby", outcome(t, z.dial(2), poll(0)), "end 1 0=0")
+		expect(t, "it has waited", time.Since(began) >= time.Second, false)
+	}, func(o *brokertest.Options) {
+		if o.ID == "broker2" {
+			o.Members = unsettledMembers{o.Members}
+		}
+	})
 }

@@ -94,7 +94,8 @@ func (f *Frontend) serveRelay(w http.ResponseWriter, r *http.Request, who auth.I
 
 // OpenRelayed returns the owner's end of a relay.Handle, which lasts until ctx ends. broker is the one that asks.
 func (f *Frontend) OpenRelayed(ctx context.Context, broker auth.Identity, from relay.Consumer) relay.Partition {
-	p := &relayedPartition{ctx: ctx, key: fetchsession.Key{Topic: from.Topic, TopicID: from.TopicID, Index: from.Partition}}
+	key := fetchsession.Key{Topic: from.Topic, TopicID: from.TopicID, Index: from.Partition}
+	p := &relayedPartition{ctx: ctx, key: key, trimmed: make(chan struct{}, 1)}
 	p.fetcher.client = &client{
 		front: f, peer: p, remote: from.Address, accepted: time.Now(), identity: broker,
 		clientID: from.ClientID, software: from.Software, relayed: true,
@@ -109,6 +110,7 @@ type relayedPartition struct {
 	key     fetchsession.Key
 	fetcher fetcher
 	asked   bool
+	trimmed chan struct{} // see trimWatchers
 	// The last answer had so many bytes from that offset on. A request for the same offset shows that the consumer has not got them.
 	lastOffset int64
 	lastBytes  int
@@ -129,6 +131,7 @@ func (r *relayedPartition) Warn(ingress.WarningKind, string, ...any) {}
 // Read implements relay.Partition with the steps of a Fetch.
 func (r *relayedPartition) Read(req relay.Request) relay.Answer {
 	c, f := &r.fetcher, &fetched{request: &kmsg.FetchRequest{Version: 12, MinBytes: 1, MaxBytes: req.MaxBytes}}
+	f.endsWait = r.trimmed
 	if r.key.Topic == "" {
 		f.request.Version = 13
 	}
@@ -148,6 +151,7 @@ func (r *relayedPartition) Read(req relay.Request) relay.Answer {
 	if !r.asked && p.reader != nil {
 		r.asked = true
 		c.front.trips.noteArrival(c.tripKey(p.reader), req.Offset)
+		c.front.trims.watch(r.ctx, p.reader.loaded.FullName, r.trimmed)
 	}
 	repeats := r.lastBytes > 0 && r.lastOffset == req.Offset
 	if repeats {
@@ -157,6 +161,9 @@ func (r *relayedPartition) Read(req relay.Request) relay.Answer {
 		p.reader.prepaid = repeats
 	}
 	f.readUntil(r.ctx, c, wait)
+	if wait > 0 && p.err == nil && p.offset == req.Offset { // the start may have moved during the wait
+		p.start, p.err = p.reader.start(r.ctx)
+	}
 	r.lastOffset, r.lastBytes = req.Offset, p.bytes
 	p.finish(c, c.front.confirmOwner(r.ctx), time.Now(), req.Offset) // the other broker has yet to read the entries
 	defer relay.Release(p.batches)

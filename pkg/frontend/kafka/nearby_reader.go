@@ -20,6 +20,12 @@ import (
 // what has been deleted since.
 const keepUntaken = 30 * time.Second
 
+// endsLastFor is how long the owner's word on the ends of a partition counts while no read is under way. A follower in Kafka may
+// be as far behind. Consumers stop reading, or report no lag, when they reach the end that they are told.
+const endsLastFor = 500 * time.Millisecond
+
+func unknownEnds() fetchsession.Ends { return fetchsession.Ends{Start: -1, Stable: -1, End: -1} }
+
 // If the bookies or the store give no entries within storagePatience, the owner sends the records for avoidStorageFor.
 const storagePatience, avoidStorageFor = 5 * time.Second, time.Minute
 
@@ -38,9 +44,8 @@ type nearbyReader struct {
 	ownerAt  relay.Owner
 	consumer relay.Consumer
 
-	grants int64             // Authorizer.GrantChanges when the permission was checked
-	ends   fetchsession.Ends // as the owner has last told them
-	stream *nearbyStream     // nil: none has begun
+	grants int64         // Authorizer.GrantChanges when the permission was checked
+	stream *nearbyStream // nil: none has begun
 }
 
 // nearbyStream is a series of reads, each from where the one before has ended. A seek replaces it.
@@ -59,6 +64,8 @@ type nearbyStream struct {
 	reading bool
 	ready   *nearbyResult
 	waiter  *offsetlog.Waiter
+	told    fetchsession.Ends // as the owner has last told them
+	toldAt  time.Time
 }
 
 // nearbyResult is an answer of the owner with its batches.
@@ -66,6 +73,7 @@ type nearbyResult struct {
 	relay.Answer
 	batches []ledger.Payload
 	err     error
+	waited  bool // Request.Waits
 
 	reserved int64 // of the budget
 	expiry   *time.Timer
@@ -75,7 +83,7 @@ type nearbyResult struct {
 func (r *nearbyReader) streamAt(want relay.Request) *nearbyStream {
 	if s := r.stream; s == nil || s.next.Offset != want.Offset || s.next.Committed != want.Committed {
 		r.close()
-		r.stream, r.ends = &nearbyStream{nearbyReader: r, next: want}, fetchsession.Ends{Start: -1, Stable: -1, End: -1}
+		r.stream = &nearbyStream{nearbyReader: r, next: want, told: unknownEnds()}
 		r.stream.ctx, r.stream.cancel = context.WithCancel(r.ctx)
 		context.AfterFunc(r.stream.ctx, r.stream.discard)
 	}
@@ -83,23 +91,37 @@ func (r *nearbyReader) streamAt(want relay.Request) *nearbyStream {
 	return r.stream
 }
 
-// askNow begins a read that does not wait for records, unless one is under way or has news. It does so for the first read of a
-// stream, or always. The channel is closed when that read has ended, and is nil if none was begun.
+// askNow begins a read that does not wait for records, unless one is under way or has news. It does so if the consumer would
+// reach an end that is unknown or old, or always. The channel is nil if none was begun. It is closed when that read has ended, or
+// waits for the room that only a Fetch can make.
 func (r *nearbyReader) askNow(want relay.Request, always bool) <-chan struct{} {
 	s := r.streamAt(want)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if got := s.ready; always && got != nil && got.err == nil && got.Next == want.Offset {
-		s.handOverLocked()
+	got, next := s.ready, want.Offset
+	if got != nil {
+		next = got.Next
 	}
-	if s.reading || s.ready != nil || s.next.Waits && !always {
+	end := offsetlog.Tail{Stable: s.told.Stable, End: s.told.End}.Limit(want.Committed)
+	doubtful := next >= end && time.Since(s.toldAt) > endsLastFor
+	if got != nil && got.err == nil {
+		// Records are read again only once, since the ends of a slow read are always old.
+		if isEmpty := next == want.Offset; doubtful && (isEmpty || got.waited) || always && isEmpty {
+			s.discardLocked()
+		}
+	}
+	if s.reading || s.ready != nil || !doubtful && !always {
 		return nil
 	}
+	if doubtful {
+		s.told = unknownEnds()
+	}
 	ended := make(chan struct{})
+	release := sync.OnceFunc(func() { close(ended) })
 	s.reading = true
 	go func() {
-		defer close(ended)
-		s.run(want)
+		defer release()
+		s.run(want, release)
 	}()
 	return ended
 }
@@ -120,7 +142,6 @@ func (r *nearbyReader) take(want relay.Request, waits bool, fits func(bytes int)
 		if got.err != nil {
 			return got, true
 		}
-		r.ends = fetchsession.Ends{Start: got.Start, Stable: got.Stable, End: got.End}
 		s.next.Offset, s.next.Waits = got.Next, true // the first read does not wait, so that the consumer learns the ends
 		if got.Next != want.Offset {
 			return got, true
@@ -128,9 +149,17 @@ func (r *nearbyReader) take(want relay.Request, waits bool, fits func(bytes int)
 	}
 	if !s.reading && waits {
 		s.reading = true
-		go s.run(s.next)
+		go s.run(s.next, func() {})
 	}
 	return nil, true
+}
+
+// ends returns those of the owner's last answer, even if its records have yet to be read or taken.
+func (r *nearbyReader) ends() fetchsession.Ends {
+	s := r.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.told
 }
 
 // close ends the read that is under way, and drops its result.
@@ -165,10 +194,10 @@ func (r *nearbyReader) Cancel(w *offsetlog.Waiter) {
 	}
 }
 
-// run makes one read, and wakes the Fetch that waits for it.
-func (s *nearbyStream) run(req relay.Request) {
-	got := &nearbyResult{}
-	got.err = s.read(req, got)
+// run makes one read, and wakes the Fetch that waits for it. lacksRoom is called before it waits for the budget.
+func (s *nearbyStream) run(req relay.Request, lacksRoom func()) {
+	got := &nearbyResult{waited: req.Waits}
+	got.err = s.read(req, got, lacksRoom)
 	if got.err != nil {
 		got.Answer = relay.Answer{}
 		s.front.log.Debug("a Kafka consumer goes back to the owner of a partition", "topic", s.name, "reason", got.err)
@@ -188,7 +217,7 @@ func (s *nearbyStream) run(req relay.Request) {
 	}
 }
 
-func (s *nearbyStream) read(req relay.Request, got *nearbyResult) error {
+func (s *nearbyStream) read(req relay.Request, got *nearbyResult, lacksRoom func()) error {
 	if err := s.ask(req, got); err != nil || len(got.Excerpts) == 0 && !got.NeedsBytes {
 		return err
 	}
@@ -197,7 +226,7 @@ func (s *nearbyStream) read(req relay.Request, got *nearbyResult) error {
 		size = int(req.MaxBytes)
 	}
 	var err error
-	got.reserved, err = s.budget.reserve(s.ctx, size)
+	got.reserved, err = s.budget.reserve(s.ctx, size, lacksRoom)
 	if err != nil {
 		return err
 	}
@@ -225,8 +254,13 @@ func (s *nearbyStream) ask(req relay.Request, got *nearbyResult) (err error) {
 		}
 	}
 	switch got.Answer, err = s.handle.Read(req); {
-	case err != nil || got.Code == 0:
+	case err != nil:
 		return err
+	case got.Code == 0:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.told, s.toldAt = fetchsession.Ends{Start: got.Start, Stable: got.Stable, End: got.End}, time.Now()
+		return nil
 	case got.Code == codeOffsetOutOfRange:
 		return offsetlog.ErrOutOfRange
 	}
@@ -250,14 +284,19 @@ func (s *nearbyStream) readExcerpts(a *relay.Answer) ([]ledger.Payload, error) {
 	return batches, err
 }
 
-// discard drops the result that waits, if there is one. The next Fetch reads it again.
+// discard drops the result that waits, if there is one, and the ends that came with it. The next Fetch reads them again.
 func (s *nearbyStream) discard() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if got := s.ready; got != nil {
-		s.handOverLocked()
-		relay.Release(got.batches)
+	if s.ready != nil {
+		s.told, s.toldAt = unknownEnds(), time.Time{}
+		s.discardLocked()
 	}
+}
+
+func (s *nearbyStream) discardLocked() {
+	relay.Release(s.ready.batches)
+	s.handOverLocked()
 }
 
 func (s *nearbyStream) handOverLocked() {

@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/limits"
+	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/kafkalog/offsetlog"
 	"geminga/pkg/messaging/naming"
@@ -136,6 +137,10 @@ func (c *client) openPartition(ctx context.Context, t catalog.TopicInfo, index i
 	if err != nil {
 		return openPartition{}, err
 	}
+	// A broker that has just started has no reason to hold up the consumers that it only serves as their nearby one.
+	if need == authz.Consume && !c.front.nodes.allListen() && c.front.hasAnotherOwner(ctx, name) {
+		return openPartition{}, ownership.ErrNotOwner
+	}
 	if !c.front.nodes.awaitAllListen(ctx) {
 		c.Warn(ingress.KindNotAdmitted, "Kafka client has to wait", "reason", errNotAllListen)
 		return openPartition{}, errNotAllListen
@@ -145,6 +150,13 @@ func (c *client) openPartition(ctx context.Context, t catalog.TopicInfo, index i
 		c.Warn(ingress.KindNotAdmitted, "Kafka client has to wait", "reason", err)
 	}
 	return openPartition{loaded, log, t.ID()}, err
+}
+
+func (f *Frontend) hasAnotherOwner(ctx context.Context, name naming.TopicName) bool {
+	ctx, cancel := context.WithTimeout(ctx, ownerPatience)
+	defer cancel()
+	at, err := f.core.Owners.Lookups.Locate(ctx, name, false)
+	return err == nil && at.Owned && !at.Here
 }
 
 // confirmOwner returns a function that returns nil if this broker still owned a partition after the request had come. An owner
