@@ -67,7 +67,7 @@ func TestSimulation(t *testing.T) {
 func fixedSeeds(t *testing.T) (seeds []uint64) {
 	words := strings.Split(*seedsFlag, ",")
 	if *seedsFlag == "" {
-		words = nil
+		words, *lengthFlag = nil, 3*time.Minute
 		for line := range strings.Lines(string(sure(os.ReadFile("testdata/seeds")))) {
 			line, _, _ = strings.Cut(line, "#")
 			words = append(words, strings.Fields(line)...)
