@@ -104,11 +104,13 @@ func TestALedgerHasItsExactSizeAfterACrash(t *testing.T) {
 			old.Add("small")
 		}
 		old.Add(strings.Repeat("large", 10_000))
-		want := old.Ml.Stats().Bytes
+		var want, got int64
+		logtest.On(old.Exec, func() { want = old.Ml.Stats().Bytes })
 		old.Kill()
 		n := w.Node(2, keep)
 		n.MustOpen()
-		if got := n.Ml.Stats().Bytes; got != want || want < 50_000 {
+		logtest.On(n.Exec, func() { got = n.Ml.Stats().Bytes })
+		if got != want || want < 50_000 {
 			w.T.Errorf("the topic had %d bytes, and has %d after a crash", want, got)
 		}
 	})
