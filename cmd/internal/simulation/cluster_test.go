@@ -61,6 +61,7 @@ func newCluster(s *run) *cluster {
 		c.zones = append(c.zones, z)
 	}
 	c.jitter, c.syncTime = pick(c.actor, 0, 1, 5), pick(c.actor, 0, time.Millisecond, 5*time.Millisecond)
+	c.note("jitter of %d times the delay between zones, syncs of %v", c.jitter, c.syncTime)
 	c.setDelays(c.between(300*time.Microsecond, 2*time.Millisecond))
 	c.chooseSettings()
 	if c.oneIn(4) {
@@ -72,13 +73,17 @@ func newCluster(s *run) *cluster {
 
 func (z *zone) hosts() []*simnet.Host { return []*simnet.Host{z.broker.host, z.bookie.host, z.clients} }
 
+// maxJitter keeps round trips below metadataElectionTimeoutMillis. Beyond it, no leader lasts, and so no majority is healthy.
+const maxJitter = 100 * time.Millisecond
+
 func (c *cluster) setDelays(betweenZones time.Duration) {
+	jitter := min(betweenZones*time.Duration(c.jitter), maxJitter)
 	for _, here := range c.zones {
 		for _, there := range c.zones {
 			for _, from := range here.hosts() {
 				for _, to := range there.hosts() {
 					if here != there {
-						c.net.SetDelay(from, to, betweenZones, betweenZones*time.Duration(c.jitter))
+						c.net.SetDelay(from, to, betweenZones, jitter)
 					}
 				}
 			}
