@@ -39,6 +39,7 @@ func (s *run) simulateMonth(director *actor) {
 	}
 	director.await(each(teams, (*team).finish))
 	s.audit(teams)
+	director.await(each(teams, (*team).letMessagesExpire))
 	s.shutDownFor(director, 8*model.Day)
 	time.Sleep(3 * time.Minute)
 	s.shutDownFor(director, 15*model.Day)
@@ -51,6 +52,19 @@ func (s *run) simulateMonth(director *actor) {
 	s.audit(teams)
 	a.deleteEverything()
 	a.reach(reachedMonth)
+}
+
+// letMessagesExpire gives each topic a TTL. Without one, the subscriptions that finish has added would excuse it from retention.
+func (w *team) letMessagesExpire() {
+	defer w.begin("remove the retention of the namespace, and give each topic a TTL")()
+	w.setPolicy(adminclient.NamespacePath(w.namespace)+"/retention", nil)
+	w.NamespaceRetention = 0
+	for _, t := range w.Topics {
+		if t.TTL == 0 {
+			w.expireAfter(t, 6*w.unit)
+		}
+	}
+	w.ApplyRules()
 }
 
 func (s *run) shutDownFor(director *actor, pause time.Duration) {
