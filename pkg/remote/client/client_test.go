@@ -301,6 +301,9 @@ func TestANonDurableConsumerResumesAfterASplitBatch(t *testing.T) {
 		if got := g.drain(k); len(got) != 20 || got[0].ID.BatchSize != 1 {
 			t.Fatalf("want 20 split messages, got %v", got)
 		}
+		// A consumer that is back before the broker has seen it leave would find the subscription still there, and not resume.
+		g.cut(true)
+		synctest.Wait()
 		g.cut(false)
 		g.fill(p, 0, 1)
 		if got := g.drain(k); len(got) == 0 || string(got[len(got)-1].Payload) != "0" {
