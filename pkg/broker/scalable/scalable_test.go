@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"geminga/pkg/broker/catalog"
@@ -290,6 +291,7 @@ func TestSegmentsFollowTheLoadAndTheConsumers(t *testing.T) {
 		var last *member
 		for i := range 5 {
 			last = w.join("s", fmt.Sprint("c", i))
+			synctest.Wait() // a join that meets unfinished work on the topic counts only in the next round
 		}
 		w.read(w.segment(3), "s", 0)
 		last.wants("4*")
